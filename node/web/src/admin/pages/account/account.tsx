@@ -1,0 +1,96 @@
+import { Anchor, Paper, SimpleGrid, Stack, Text, Title } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { Link } from "@tanstack/react-router";
+
+import { api } from "../../../shared/api/client";
+import { AppPasswords } from "../../parts/app-passwords";
+import { Certificates } from "../../parts/certificates";
+import { Empty, Loaded } from "../../parts/feedback";
+import { Page } from "../../parts/page";
+import { Calendars } from "../../parts/sharing/calendars";
+import { OWN } from "../../parts/sharing/home";
+import { rightsLabel, useSession, type WhoAmI } from "../../../shared/session";
+import { Failures } from "../failures";
+import { Devices } from "./devices";
+import { ChangePassword } from "./password";
+import { Rooms } from "./rooms";
+import { SecondFactor } from "./second-factor";
+import { SignOutEverywhere } from "./sign-out";
+
+export function AccountPage() {
+  const session = useSession().data;
+  const failures = useQuery({ queryKey: ["own-failures"], queryFn: () => api("get", "/session/failures") });
+  if (!session) return null;
+  const facts: [string, string][] = [
+    ["Login name", session.name],
+    ["Mail address", session.mail || "—"],
+    ["Signed on by", session.mechanism],
+    ["May administer", rightsLabel(session.rights)],
+  ];
+  return (
+    <Page title="Your account" actions={<SignOutEverywhere />}
+      about={<><Anchor component={Link} to="/sorting">Mail rules and out of office</Anchor> · <Anchor component={Link} to="/sharing">Shared mail and deputies</Anchor></>}>
+      <Paper withBorder p="md">
+        <SimpleGrid cols={{ base: 1, xs: 2, sm: 4 }}>
+          {facts.map(([label, value]) => (
+            <div key={label}><Text size="sm" c="dimmed">{label}</Text><Text className="wrap">{value}</Text></div>
+          ))}
+        </SimpleGrid>
+      </Paper>
+      <Calendars home={OWN} actions={<Devices />} />
+      <Rooms />
+      <Credentials session={session} />
+      <Stack gap="xs">
+        <Title order={2} size="h4">Failed sign-ons with your name</Title>
+        <Loaded query={failures}>
+          {(found) => found.length === 0 ? <Empty title="There were none" /> : <Failures failures={found} />}
+        </Loaded>
+      </Stack>
+    </Page>
+  );
+}
+
+/** What the user signs on with. */
+function Credentials({ session }: { session: WhoAmI }) {
+  const credentials = useQuery({ queryKey: ["own-credentials"], queryFn: () => api("get", "/session/credentials") });
+  return (
+    <SimpleGrid cols={{ base: 1, md: 2 }} spacing="lg" style={{ alignItems: "start" }}>
+      <Stack gap="lg">
+        <ChangePassword name={session.name} />
+        <Loaded query={credentials}>{(found) => <SecondFactor state={found} />}</Loaded>
+      </Stack>
+      <Stack gap="lg">
+        <Paper withBorder p="md">
+          <Stack gap="xs">
+            <Title order={2} size="h4">Application passwords</Title>
+            <Text size="sm">A mail program or a device gets a password of its own, so that it need not know yours. You can revoke each by itself.</Text>
+            <Loaded query={credentials}>
+              {(found) => (
+                <AppPasswords passwords={found.app_passwords} login={session.mail || session.name} proof={{ code: found.totp }}
+                  make={(body) => api("post", "/session/app-passwords", { body })}
+                  revoke={(id) => api("delete", "/session/app-passwords/{id}", { at: { id } })} />
+              )}
+            </Loaded>
+          </Stack>
+        </Paper>
+        {credentials.data && <OwnCertificates code={credentials.data.totp} />}
+      </Stack>
+    </SimpleGrid>
+  );
+}
+
+/** Shown where mail programs are asked for certificates; and where there is one to remove. */
+function OwnCertificates({ code }: { code: boolean }) {
+  const found = useQuery({ queryKey: ["own-certificates"], queryFn: () => api("get", "/session/certificates") });
+  if (!found.data || (!found.data.asked && found.data.certificates.length === 0)) return null;
+  return (
+    <Paper withBorder p="md">
+      <Stack gap="xs">
+        <Title order={2} size="h4">Certificates</Title>
+        <Text size="sm">A mail program or a device can sign on with a certificate in place of a password.</Text>
+        <Certificates certificates={found.data.certificates} proof={{ code }} add={(body) => api("post", "/session/certificates", { body })}
+          remove={(certificate) => api("delete", "/session/certificates", { query: { certificate } })} />
+      </Stack>
+    </Paper>
+  );
+}

@@ -1,0 +1,117 @@
+import { Badge, Button, Code, CopyButton, Group, Paper, Stack, Text, TextInput, Title } from "@mantine/core";
+import { useMutation, useQueryClient } from "@tanstack/react-query";
+import { QRCodeSVG } from "qrcode.react";
+import { useState } from "react";
+
+import { api, type Schemas } from "../../../shared/api/client";
+import { fieldError } from "../../parts/accounts";
+import { Editor } from "../../parts/editor";
+import { ShownOnce } from "../../parts/once";
+import { noProof, ProofFields } from "../../parts/proof";
+
+/** Below so many recovery codes new ones are worth a thought. */
+const FEW = 4;
+
+/** A code of the telephone besides the password, on these pages. */
+export function SecondFactor({ state }: { state: Schemas["CredentialsView"] }) {
+  const [dialog, setDialog] = useState<"on" | "off" | null>(null);
+  const close = () => setDialog(null);
+  return (
+    <Paper withBorder p="md">
+      <Stack gap="xs">
+        <Group justify="space-between">
+          <Title order={2} size="h4">Second factor</Title>
+          <Badge color={state.totp ? "green" : "gray"} variant="light">{state.totp ? "on" : "off"}</Badge>
+        </Group>
+        {state.totp ? (
+          <Text size="sm">
+            These pages ask for the code of your authenticator. {state.recovery_codes} recovery codes are left.
+            {state.recovery_codes < FEW && " For new ones, turn it off and on again."}
+          </Text>
+        ) : (
+          <Text size="sm">With it, a stolen password is not enough: these pages also ask for a code that your telephone shows. Mail programs then need application passwords.</Text>
+        )}
+        <Group>
+          {state.totp
+            ? <Button variant="default" onClick={() => setDialog("off")}>Turn it off</Button>
+            : <Button variant="default" onClick={() => setDialog("on")}>Turn it on</Button>}
+        </Group>
+      </Stack>
+      {dialog === "on" && <TurnOn close={close} />}
+      {dialog === "off" && <TurnOff close={close} />}
+    </Paper>
+  );
+}
+
+function TurnOn({ close }: { close: () => void }) {
+  const queries = useQueryClient();
+  const [proof, setProof] = useState(noProof);
+  const [code, setCode] = useState("");
+  const begin = useMutation({ mutationFn: () => api("post", "/session/totp", { body: { ...proof, code: proof.code.trim() } }) });
+  const confirm = useMutation({
+    mutationFn: () => api("put", "/session/totp", { body: { code: code.trim() } }),
+    onSuccess: () => queries.invalidateQueries(),
+    onError: () => setCode(""),
+  });
+  if (confirm.data) {
+    return (
+      <Editor title="The second factor is on" opened onClose={close} keep>
+        <ShownOnce label="Recovery codes" value={confirm.data.recovery_codes.join("\n")} file="posthouse-recovery-codes.txt"
+          about="Each of them works once in place of a code, if the telephone is lost. Print them, or keep them where you keep passwords." />
+        <Text size="sm">Your sessions in other browsers have ended.</Text>
+      </Editor>
+    );
+  }
+  if (begin.data) {
+    return (
+      <Editor title="Turn the second factor on" opened onClose={close} busy={confirm.isPending} error={confirm.error} save="Turn it on" onSave={() => confirm.mutate()}>
+        <Key made={begin.data} />
+        <TextInput label="Code that the telephone shows now" value={code} onChange={(e) => setCode(e.currentTarget.value)} inputMode="numeric" required withAsterisk={false}
+          autoComplete="one-time-code" error={fieldError(confirm.error, "code")} data-autofocus />
+      </Editor>
+    );
+  }
+  return (
+    <Editor title="Turn the second factor on" opened onClose={close} busy={begin.isPending} error={begin.error} save="Continue" onSave={() => begin.mutate()}>
+      <Text size="sm">You need an authenticator on your telephone, such as Aegis, Google Authenticator or that of your password manager.</Text>
+      <ProofFields proof={proof} set={setProof} withCode={false} error={begin.error} />
+    </Editor>
+  );
+}
+
+/** The key for the telephone: to scan, or to type. */
+function Key({ made }: { made: Schemas["NewTotpView"] }) {
+  return (
+    <Group align="flex-start" wrap="wrap">
+      <Paper p="xs" bg="white"><QRCodeSVG value={made.uri} size={192} level="M" title="The key as a picture to scan" /></Paper>
+      <Stack gap="xs" flex={1} miw={220}>
+        <Text size="sm">Scan this with the authenticator, or type the key into it:</Text>
+        <Code block className="pre" aria-label="Key">{made.secret.match(/.{1,4}/g)?.join(" ")}</Code>
+        <Group>
+          <CopyButton value={made.secret}>
+            {({ copied, copy }) => <Button size="xs" variant="default" onClick={copy}>{copied ? "Copied" : "Copy the key"}</Button>}
+          </CopyButton>
+        </Group>
+      </Stack>
+    </Group>
+  );
+}
+
+function TurnOff({ close }: { close: () => void }) {
+  const queries = useQueryClient();
+  const [proof, setProof] = useState(noProof);
+  const off = useMutation({
+    mutationFn: () => api("post", "/session/totp/off", { body: { ...proof, code: proof.code.trim() } }),
+    onSuccess: async () => {
+      close();
+      await queries.invalidateQueries();
+    },
+    onError: () => setProof({ ...proof, code: "" }),
+  });
+  return (
+    <Editor title="Turn the second factor off" opened onClose={close} busy={off.isPending} error={off.error} save="Turn it off" onSave={() => off.mutate()}>
+      <Text size="sm">The password alone is then enough for these pages. The recovery codes are worth nothing any more.</Text>
+      <ProofFields proof={proof} set={setProof} withCode error={off.error} />
+    </Editor>
+  );
+}

@@ -1,0 +1,50 @@
+import { Button, Center, TextInput } from "@mantine/core";
+import { useDebouncedValue } from "@mantine/hooks";
+import { keepPreviousData, useInfiniteQuery } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api } from "../../shared/api/client";
+import { when } from "../format";
+import { Empty, Loaded } from "../parts/feedback";
+import { Listing } from "../parts/listing";
+import { Page } from "../parts/page";
+
+const SIZE = 100;
+
+export function AuditPage() {
+  const [text, setText] = useState("");
+  const [search] = useDebouncedValue(text.trim(), 300);
+  const audit = useInfiniteQuery({
+    queryKey: ["audit", search],
+    queryFn: ({ pageParam }) => api("get", "/audit", { query: { search, before: pageParam, limit: SIZE } }),
+    placeholderData: keepPreviousData,
+    initialPageParam: undefined as number | undefined,
+    getNextPageParam: (last) => (last.length < SIZE ? undefined : last[last.length - 1]?.sequence),
+  });
+  return (
+    <Page title="Audit log" about="Who changed what, newest first. Passwords and keys are never written here.">
+      <TextInput type="search" aria-label="Search" placeholder="Search what was done, or by whom" maw={420} value={text} onChange={(e) => setText(e.currentTarget.value)}
+        autoCapitalize="none" />
+      <Loaded query={audit}>
+        {(found) => {
+          const lines = found.pages.flat();
+          return lines.length === 0 ? (
+            <Empty title={search ? "Nothing matches" : "Nothing has been changed yet"} />
+          ) : (
+            <>
+              <Listing label="Audit log" rows={lines} rowKey={(line) => line.sequence}
+                columns={[
+                  { title: "What", cell: (line) => line.text },
+                  { title: "Who", cell: (line) => line.who },
+                  { title: "When", cell: (line) => when(line.at) },
+                ]} />
+              {audit.hasNextPage && (
+                <Center><Button variant="default" loading={audit.isFetchingNextPage} onClick={() => audit.fetchNextPage()}>Show older ones</Button></Center>
+              )}
+            </>
+          );
+        }}
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,56 @@
+import { Button, Group, Select, Stack, Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api, type Schemas } from "../../../shared/api/client";
+import { Loaded } from "../../parts/feedback";
+import { OrderDialog } from "../../parts/order";
+import { type Cluster, LIVE, nodeName } from "./cluster";
+
+/** Where a user's mailbox is, and its move to another store. */
+export function MailboxPlace({ user }: { user: Schemas["UserView"] }) {
+  const place = useQuery({
+    queryKey: ["cluster", "place", user.id],
+    queryFn: async () => {
+      // in this order: when a move is over, the mailbox is already where it went
+      const cluster = await api("get", "/cluster");
+      const { store } = await api("get", "/users/{id}", { at: { id: user.id } });
+      return { cluster, store };
+    },
+    refetchInterval: LIVE,
+  });
+  return <Loaded query={place}>{({ cluster, store }) => <Place user={user} cluster={cluster} at={store} />}</Loaded>;
+}
+
+function Place({ user, cluster, at }: { user: Schemas["UserView"]; cluster: Cluster; at: Schemas["UserView"]["store"] }) {
+  const [to, setTo] = useState<string | null>(null);
+  const [asking, setAsking] = useState(false);
+  if (at === null || at === undefined) return <Text size="sm" c="dimmed">There is no mailbox yet.</Text>;
+  const described = (id: number) => {
+    const store = cluster.stores.find((one) => one.id === id);
+    if (!store) return `Store ${id}`;
+    const site = cluster.nodes.find((node) => node.id === store.home)?.site;
+    return `Store ${id}: node ${nodeName(cluster, store.home)}${site ? `, site ${site}` : ""}`;
+  };
+  const others = cluster.stores.filter((store) => store.id !== at).map((store) => ({ value: String(store.id), label: described(store.id) }));
+  const move = cluster.moves.find((one) => one.account === user.id);
+  return (
+    <Stack>
+      <div><Text size="sm" c="dimmed">The mailbox is in</Text><Text>{described(at)}</Text></div>
+      {move ? (
+        <Text role="status">It is being moved to store {move.to}: {move.messages_done.toLocaleString()} of {move.messages.toLocaleString()} messages. The queue of moves is on the cluster page.</Text>
+      ) : others.length === 0 ? (
+        <Text size="sm" c="dimmed">There is no other store. Each further node of the cluster brings one.</Text>
+      ) : (
+        <Group align="flex-end">
+          <Select label="Move it to" placeholder="Store" data={others} value={to} onChange={setTo} miw={260} />
+          <Button variant="default" disabled={!to} onClick={() => setAsking(true)}>Move the mailbox</Button>
+        </Group>
+      )}
+      {asking && to && (
+        <OrderDialog title={`Move the mailbox of ${user.name}`} action="Move" order={{ kind: "move_mailbox", account: user.id, store: Number(to) }}
+          onClose={() => { setAsking(false); setTo(null); }} />
+      )}
+    </Stack>
+  );
+}

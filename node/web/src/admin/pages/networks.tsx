@@ -1,0 +1,115 @@
+import { Button, Group, Stack, Text, Textarea, TextInput, Title } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api } from "../../shared/api/client";
+import { lines } from "../format";
+import { fieldError } from "../parts/accounts";
+import { Editor } from "../parts/editor";
+import { Loaded } from "../parts/feedback";
+import { Listing } from "../parts/listing";
+import { Page } from "../parts/page";
+import { RemoveButton } from "../parts/remove";
+import { useRights } from "../../shared/session";
+
+/** Something that has a name, and parts with commas between them. */
+interface Named {
+  name: string;
+  parts: string;
+  description: string;
+  used_by: string[];
+}
+
+interface Kind {
+  path: "networks" | "times";
+  title: string;
+  about: string;
+  add: string;
+  mark: string;
+  help: string;
+  load: () => Promise<Named[]>;
+  save: (name: string, parts: string, description: string) => Promise<unknown>;
+  remove: (name: string) => Promise<unknown>;
+}
+
+const KINDS: Kind[] = [
+  {
+    path: "networks",
+    title: "Networks",
+    about: "Write @office wherever networks are asked for.",
+    add: "Add a group",
+    mark: "@",
+    help: "One in each line: 192.0.2.0/24, a single address, or another group such as @branch",
+    load: async () => (await api("get", "/networks")).items.map(({ networks, ...rest }) => ({ ...rest, parts: networks })),
+    save: (name, networks, description) => api("put", "/networks/{name}", { at: { name }, body: { networks, description } }),
+    remove: (name) => api("delete", "/networks/{name}", { at: { name } }),
+  },
+  {
+    path: "times",
+    title: "Times",
+    about: "For what is done in some hours only, by the clock of the server.",
+    add: "Add times",
+    mark: "",
+    help: "One in each line: Mon-Fri 08:00-18:00, weekend, Fri 18:00 - Mon 08:00, or dates such as 2026-12-24 - 2027-01-01",
+    load: async () => (await api("get", "/times")).items.map(({ times, ...rest }) => ({ ...rest, parts: times })),
+    save: (name, times, description) => api("put", "/times/{name}", { at: { name }, body: { times, description } }),
+    remove: (name) => api("delete", "/times/{name}", { at: { name } }),
+  },
+];
+
+export function NetworksPage() {
+  return (
+    <Page title="Networks and times" about="What several settings need is named here once.">
+      {KINDS.map((kind) => <All key={kind.path} kind={kind} />)}
+    </Page>
+  );
+}
+
+function All({ kind }: { kind: Kind }) {
+  const all = useQuery({ queryKey: [kind.path], queryFn: kind.load });
+  const rights = useRights();
+  const [opened, setOpened] = useState<{ one?: Named } | null>(null);
+  return (
+    <Stack gap="xs">
+      <Group justify="space-between">
+        <Title order={2} size="h4">{kind.title}</Title>
+        {rights.full && <Button variant="default" onClick={() => setOpened({})}>{kind.add}</Button>}
+      </Group>
+      <Text size="sm">{kind.about}</Text>
+      <Loaded query={all}>
+        {(items) => items.length === 0 ? null : (
+          <Listing label={kind.title} rows={items} rowKey={(one) => one.name} onOpen={(one) => setOpened({ one })}
+            columns={[
+              { title: "Name", cell: (one) => kind.mark + one.name },
+              { title: kind.title, cell: (one) => one.parts || "—" },
+              { title: "Used by", cell: (one) => one.used_by.join(", ") || "—" },
+            ]} />
+        )}
+      </Loaded>
+      {opened && <NamedEditor kind={kind} before={opened.one} readOnly={!rights.full} close={() => setOpened(null)} />}
+    </Stack>
+  );
+}
+
+function NamedEditor({ kind, before, readOnly, close }: { kind: Kind; before?: Named; readOnly: boolean; close: () => void }) {
+  const queries = useQueryClient();
+  const [name, setName] = useState(before?.name ?? "");
+  const [parts, setParts] = useState((before?.parts ?? "").split(",").map((one) => one.trim()).join("\n"));
+  const [description, setDescription] = useState(before?.description ?? "");
+  const save = useMutation({
+    mutationFn: () => kind.save(name.trim(), lines(parts).join(", "), description),
+    onSuccess: async () => {
+      close();
+      await queries.invalidateQueries();
+    },
+  });
+  return (
+    <Editor title={before ? kind.mark + before.name : kind.add} opened onClose={close} busy={save.isPending} error={save.error} onSave={readOnly ? undefined : () => save.mutate()}
+      extra={before && !readOnly && <RemoveButton what={kind.mark + before.name} consequence="Only what nothing names can be removed." onRemoved={close} remove={() => kind.remove(before.name)} />}>
+      {!before && <TextInput label="Name" description="Letters, digits, - and _" required value={name} error={fieldError(save.error, "name")} onChange={(e) => setName(e.currentTarget.value)} autoCapitalize="none" data-autofocus />}
+      <Textarea label={kind.title} description={kind.help} autosize minRows={3} value={parts} readOnly={readOnly}
+        error={fieldError(save.error, kind.path)} onChange={(e) => setParts(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
+      <TextInput label="Description" value={description} readOnly={readOnly} onChange={(e) => setDescription(e.currentTarget.value)} />
+    </Editor>
+  );
+}

@@ -1,0 +1,48 @@
+import { Button, Group, Select, Stack } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api } from "../../shared/api/client";
+import { useDomains } from "../parts/accounts";
+import { Empty, Loaded, ProblemAlert } from "../parts/feedback";
+import { Page } from "../parts/page";
+import { Calendars } from "../parts/sharing/calendars";
+import { useChange } from "../parts/sharing/home";
+import { MailFolders } from "../parts/sharing/mail-folders";
+import { useRights } from "../../shared/session";
+
+export function PublicFoldersPage() {
+  const domains = useDomains().data ?? [];
+  const [chosen, setChosen] = useState<string | null>(null);
+  const domain = chosen ?? domains[0]?.id;
+  return (
+    <Page title="Public folders" about="Mail, calendars and contacts that belong to a domain. All its users read a new one, until you say otherwise."
+      actions={domains.length > 1 && (
+        <Select aria-label="Domain" allowDeselect={false} value={domain} onChange={setChosen} data={domains.map((one) => ({ value: one.id, label: one.name }))} />
+      )}>
+      {domain && <OfDomain key={domain} id={domain} />}
+    </Page>
+  );
+}
+
+function OfDomain({ id }: { id: string }) {
+  const rights = useRights();
+  const found = useQuery({ queryKey: ["public-folders", id], queryFn: () => api("get", "/domains/{id}/public-folders", { at: { id } }) });
+  const begin = useChange(() => api("post", "/domains/{id}/public-folders", { at: { id } }));
+  return (
+    <Loaded query={found}>
+      {({ mailbox }) => mailbox ? (
+        <Stack gap="lg">
+          <Calendars home={`/users/${mailbox}`} />
+          <MailFolders home={`/users/${mailbox}`} kind="public" />
+        </Stack>
+      ) : (
+        <>
+          <Empty title="This domain has no public folders">They lie in a mailbox of their own, which counts for nobody's quota.</Empty>
+          {rights.changeAccounts && <Group justify="center"><Button loading={begin.isPending} onClick={() => begin.mutate()}>Begin with public folders</Button></Group>}
+          <ProblemAlert error={begin.error} />
+        </>
+      )}
+    </Loaded>
+  );
+}

@@ -1,0 +1,167 @@
+import type { SetupAnswers, SetupCheck, SetupDirectory, SetupDirectoryJoin, SetupJoin, SetupState } from "../../../shared/api/setup";
+import { lines } from "../../format";
+import { type DirectoryForm, directoryInput, newDirectory } from "../../parts/directory";
+import { passwordProblem } from "../../parts/password";
+
+/** What a node can become. */
+export const CHOICES = ["new_domain", "join", "restore"] as const;
+
+/** What the wizard has learned so far. Lives only in this page: nothing is stored in the browser. */
+export interface Answers {
+  choice: (typeof CHOICES)[number];
+  /** The backup to restore, and what opens it. */
+  backup: File | null;
+  passphrase: string;
+  /** The invitation's code, as it was typed. */
+  code: string;
+  /** The last code that was found to be one, and the addresses in it. */
+  known: { code: string; addresses: string[] } | null;
+  site: string;
+  links: string;
+  mail_domain: string;
+  host: string;
+  /** What the machine is called within its domain. */
+  computer: string;
+  /** The host name was given, so it does not follow the mail domain. */
+  named: boolean;
+  checks: SetupCheck[] | null;
+  name: string;
+  display_name: string;
+  password: string;
+  again: string;
+  /** No directory, or later; as a member of it; or only with an account that may read it. */
+  directoryBy: "none" | "join" | "read";
+  directory: DirectoryForm;
+  membership: MembershipForm;
+}
+
+/** What joining a directory needs. */
+export interface MembershipForm {
+  user: string;
+  password: string;
+  computer: string;
+  ou: string;
+  names: string;
+  replace: boolean;
+  /** Fingerprint of the certificate that was agreed to. */
+  trust: string;
+  /** The answers with which it was found that it can be joined. */
+  found: string;
+}
+
+const newMembership: MembershipForm = { user: "Administrator", password: "", computer: "", ou: "", names: "", replace: false, trust: "", found: "" };
+
+export function firstAnswers(state: SetupState): Answers {
+  return {
+    choice: "new_domain",
+    backup: null,
+    passphrase: "",
+    code: "",
+    known: null,
+    site: "",
+    links: "",
+    mail_domain: state.suggestions?.mail_domain ?? "",
+    host: state.suggestions?.host ?? "",
+    computer: state.suggestions?.computer ?? "",
+    named: Boolean(state.suggestions?.host),
+    checks: null,
+    name: "admin",
+    display_name: "",
+    password: "",
+    again: "",
+    directoryBy: "none",
+    directory: newDirectory,
+    membership: newMembership,
+  };
+}
+
+/** Takes a mail domain: the host name is the machine's name in it, unless it was given. */
+export function withDomain(answers: Answers, mail_domain: string): Answers {
+  const domain = mail_domain.trim();
+  const together = domain && answers.computer ? `${answers.computer}.${domain}` : "";
+  return { ...answers, mail_domain, host: answers.named ? answers.host : together, checks: null };
+}
+
+/** Takes a host name that was typed; an empty one follows the mail domain again. */
+export function withHost(answers: Answers, host: string): Answers {
+  return { ...answers, host, named: host.trim() !== "", checks: null };
+}
+
+const NAME = /^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z0-9-]{2,63}$/i;
+
+const LINK = /^(\[[0-9a-f:.]+\]|[a-z0-9.-]+):[1-9][0-9]{0,4}$/i;
+
+/** What is missing in each step, in words. */
+export const missing = {
+  restore(answers: Answers): string {
+    if (!answers.backup) return "Choose the file with the backup.";
+    return answers.passphrase === "" ? "The passphrase of the backup is missing." : "";
+  },
+  join(answers: Answers): string {
+    if (answers.code.trim() === "") return "The code of the invitation is missing.";
+    if (answers.known?.code !== answers.code.trim()) return "The code is not right yet: see below it.";
+    if (!NAME.test(answers.host.trim())) return "The host name is not a full name, such as mail.example.com.";
+    const wrong = lines(answers.links).find((link) => !LINK.test(link));
+    return wrong ? `“${wrong}” is no address with a port, such as 10.1.0.2:4041.` : "";
+  },
+  names(answers: Answers): string {
+    if (!NAME.test(answers.mail_domain.trim())) return "The mail domain is not a valid name, such as example.com.";
+    if (!NAME.test(answers.host.trim())) return "The host name is not a full name, such as mail.example.com.";
+    return "";
+  },
+  checks(answers: Answers): string {
+    if (!answers.checks) return "Wait until the checks are done.";
+    if (answers.checks.some((check) => check.result === "failed")) return "Mend what failed, then check again.";
+    return "";
+  },
+  administrator(answers: Answers): string {
+    if (!/^[a-z0-9._-]+$/i.test(answers.name.trim())) return "The login name may have letters, digits, dots, hyphens and underscores.";
+    const problem = passwordProblem(answers.password, answers.name);
+    if (problem) return `The password: ${problem.toLowerCase()}.`;
+    if (answers.password !== answers.again) return "The two passwords are not the same.";
+    return "";
+  },
+  directory(answers: Answers): string {
+    if (answers.directoryBy === "none") return "";
+    if (answers.directoryBy === "join") {
+      const { user, password, found } = answers.membership;
+      if (!answers.directory.directory_domain.trim() || !user.trim() || !password) return "Domain, administrator and password are needed.";
+      return found === JSON.stringify(toMembership(answers)) ? "" : "Look first whether the directory can be joined.";
+    }
+    const { directory_domain, bind_name, bind_password } = answers.directory;
+    if (!directory_domain.trim() || !bind_name.trim() || !bind_password) return "Domain, account and password of the directory are needed.";
+    return "";
+  },
+};
+
+export function toJoin(answers: Answers): SetupJoin {
+  return { code: answers.code.trim(), host: answers.host.trim(), site: answers.site.trim(), links: lines(answers.links) };
+}
+
+export function toMembership({ directory, membership }: Answers): SetupDirectoryJoin {
+  const { directory_domain, controllers, tls } = directoryInput(directory);
+  const { user, password, computer, ou, names, replace, trust } = membership;
+  return {
+    directory_domain, controllers, tls,
+    join: { user: user.trim(), password, computer: computer.trim(), ou: ou.trim(), names: lines(names), replace, trust },
+  };
+}
+
+/** A directory without machine accounts may make keys for the services of this node. */
+function toReading(answers: Answers): SetupDirectory {
+  const read = directoryInput(answers.directory);
+  const keys = read.kind !== "active_directory" && answers.membership.password !== "";
+  return keys ? { ...read, join: toMembership(answers).join } : read;
+}
+
+const DIRECTORY = { none: () => null, join: toMembership, read: toReading };
+
+export function toApi(answers: Answers): SetupAnswers {
+  return {
+    choice: "new_domain",
+    mail_domain: answers.mail_domain.trim(),
+    host: answers.host.trim(),
+    administrator: { name: answers.name.trim(), display_name: answers.display_name.trim(), password: answers.password },
+    directory: DIRECTORY[answers.directoryBy](answers),
+  };
+}

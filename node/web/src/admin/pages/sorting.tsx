@@ -1,0 +1,159 @@
+import { Alert, Badge, Button, Checkbox, CloseButton, Code, Group, Paper, Select, Stack, Switch, Text, Textarea, TextInput, Title } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api, type Schemas } from "../../shared/api/client";
+import { Conditions, inWords, NEW_CONDITION } from "../parts/conditions";
+import { Editor } from "../parts/editor";
+import { Empty, Loaded, ProblemAlert } from "../parts/feedback";
+import { Listing } from "../parts/listing";
+import { Page } from "../parts/page";
+import { Senders } from "../parts/senders";
+
+type Rules = Schemas["UserRules"];
+type Rule = Schemas["UserRule"];
+type Away = Schemas["Away"];
+type Action = Schemas["Action"];
+
+const ACTIONS: { value: Action["do"]; label: string; asks?: string }[] = [
+  { value: "move", label: "Move it into a folder", asks: "Folder" },
+  { value: "copy", label: "Copy it into a folder", asks: "Folder" },
+  { value: "read", label: "Mark it as read" },
+  { value: "flag", label: "Mark it as important" },
+  { value: "forward", label: "Send it to another address as well", asks: "Address" },
+  { value: "delete", label: "Delete it" },
+];
+
+export function SortingPage() {
+  const queries = useQueryClient();
+  const sorting = useQuery({ queryKey: ["own-rules"], queryFn: () => api("get", "/session/rules") });
+  const save = useMutation({
+    mutationFn: (body: Rules) => api("put", "/session/rules", { body }),
+    onSuccess: (saved) => queries.setQueryData(["own-rules"], saved),
+  });
+  return (
+    <Page title="Mail rules" about="They work on the server: also while your computer is off.">
+      <Loaded query={sorting}>
+        {(found) => (
+          <Stack gap="lg">
+            {found.by_hand && (
+              <Alert color="yellow" variant="light" title={`The script ${found.by_hand} is in use, which was written by hand`}>
+                <Stack gap="xs"><Text size="sm">What you save here takes its place. It stays stored under its name.</Text><Code block className="wrap">{found.text}</Code></Stack>
+              </Alert>
+            )}
+            <AwayForm key={JSON.stringify(found.rules.away)} before={found.rules.away ?? {}} busy={save.isPending} error={save.error} save={(away) => save.mutate({ ...found.rules, away })} />
+            <RuleList rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules) => save.mutateAsync({ ...found.rules, rules })} />
+          </Stack>
+        )}
+      </Loaded>
+      <Senders of="own" load={() => api("get", "/session/senders")} save={(body) => api("put", "/session/senders", { body })}
+        text="Only for you: unwanted mail goes into your Junk, wanted mail never does. Moving a message into Junk or out of it teaches the server, too." />
+    </Page>
+  );
+}
+
+function AwayForm(props: { before: Away; busy: boolean; error: unknown; save: (away: Away) => void }) {
+  const [away, setAway] = useState<Away>(props.before);
+  const [apart, setApart] = useState(Boolean(props.before.outside));
+  const change = (next: Partial<Away>) => setAway({ ...away, ...next });
+  return (
+    <Paper withBorder p="md">
+      <Stack>
+        <Group justify="space-between">
+          <Title order={2} size="h4">Out of office</Title>
+          <Switch label="Answer for me" checked={away.enabled ?? false} onChange={(e) => change({ enabled: e.currentTarget.checked })} />
+        </Group>
+        {away.enabled && (
+          <>
+            <Group>
+              <TextInput type="date" label="First day" description="Empty: now" value={away.from ?? ""} onChange={(e) => change({ from: e.currentTarget.value })} />
+              <TextInput type="date" label="Last day" description="Empty: until you turn it off" value={away.until ?? ""} onChange={(e) => change({ until: e.currentTarget.value })} />
+            </Group>
+            <TextInput label="Subject" description="Empty: that of the message" value={away.subject ?? ""} onChange={(e) => change({ subject: e.currentTarget.value })} />
+            <Textarea label={apart ? "Answer to colleagues" : "Answer"} required autosize minRows={4} value={away.text ?? ""} onChange={(e) => change({ text: e.currentTarget.value })} />
+            <Checkbox label="Only colleagues get an answer" checked={away.colleagues_only ?? false} onChange={(e) => change({ colleagues_only: e.currentTarget.checked })} />
+            {!away.colleagues_only && (
+              <Checkbox label="Others get another answer" checked={apart} onChange={(e) => { setApart(e.currentTarget.checked); if (!e.currentTarget.checked) change({ outside: "" }); }} />
+            )}
+            {apart && !away.colleagues_only && (
+              <Textarea label="Answer to others" autosize minRows={4} value={away.outside ?? ""} onChange={(e) => change({ outside: e.currentTarget.value })} />
+            )}
+            <Text size="sm" c="dimmed">Everybody gets it once a day at most; lists and programs get none.</Text>
+          </>
+        )}
+        <ProblemAlert error={props.error} />
+        <Group><Button loading={props.busy} onClick={() => props.save(away)}>Save</Button></Group>
+      </Stack>
+    </Paper>
+  );
+}
+
+function RuleList(props: { rules: Rule[]; busy: boolean; error: unknown; reset: () => void; save: (rules: Rule[]) => Promise<unknown> }) {
+  const [opened, setOpened] = useState<number | null>(null);
+  const { rules } = props;
+  const put = async (at: number, rule: Rule | null) => {
+    const next = at < 0 ? [...rules, ...(rule ? [rule] : [])] : rules.flatMap((one, index) => (index === at ? (rule ? [rule] : []) : [one]));
+    await props.save(next);
+    setOpened(null);
+  };
+  return (
+    <Paper withBorder p="md">
+      <Stack>
+        <Group justify="space-between">
+          <Title order={2} size="h4">Rules</Title>
+          <Button variant="default" onClick={() => setOpened(-1)}>Add a rule</Button>
+        </Group>
+        {rules.length === 0 ? <Empty title="There are no rules">All mail goes into the inbox.</Empty> : (
+          <Listing label="Rules" rows={rules.map((rule, at) => ({ rule, at }))} rowKey={({ at }) => at} onOpen={({ at }) => setOpened(at)}
+            columns={[
+              { title: "Rule", cell: ({ rule }) => rule.name || "(no name)" },
+              { title: "If", cell: ({ rule }) => inWords(rule.conditions ?? [], rule.any ?? false) },
+              { title: "Then", cell: ({ rule }) => (rule.disabled ? <Badge variant="light" color="gray">off</Badge> : (rule.actions ?? []).map(doing).join("; ")) },
+            ]} />
+        )}
+        {opened !== null && (
+          <RuleEditor key={opened} before={rules[opened]} busy={props.busy} error={props.error} close={() => { props.reset(); setOpened(null); }} save={(rule) => void put(opened, rule).catch(() => undefined)} />
+        )}
+      </Stack>
+    </Paper>
+  );
+}
+
+function doing(action: Action): string {
+  const label = ACTIONS.find((one) => one.value === action.do)?.label ?? action.do;
+  return "with" in action ? `${label}: ${action.with}` : label;
+}
+
+function RuleEditor(props: { before?: Rule; busy: boolean; error: unknown; close: () => void; save: (rule: Rule | null) => void }) {
+  const [rule, setRule] = useState<Rule>(props.before ?? {
+    name: "", disabled: false, any: false, conditions: [NEW_CONDITION], actions: [{ do: "move", with: "" }], go_on: false, even_junk: false,
+  });
+  const actions = rule.actions ?? [];
+  const setAction = (at: number, action: Action | null) => setRule({ ...rule, actions: actions.flatMap((one, index) => (index === at ? (action ? [action] : []) : [one])) });
+  const make = (kind: Action["do"], text: string): Action => (ACTIONS.find((one) => one.value === kind)?.asks ? { do: kind, with: text } : { do: kind }) as Action;
+  return (
+    <Editor title={props.before?.name || "Add a rule"} opened onClose={props.close} busy={props.busy} onSave={() => props.save(rule)}
+      extra={props.before && <Button variant="default" color="red" onClick={() => props.save(null)}>Remove</Button>}>
+      <TextInput label="Name" value={rule.name ?? ""} onChange={(e) => setRule({ ...rule, name: e.currentTarget.value })} data-autofocus />
+      <Conditions conditions={rule.conditions ?? []} any={rule.any ?? false} onChange={(conditions, any) => setRule({ ...rule, conditions, any })} />
+      <Stack gap="xs">
+        {actions.map((action, at) => {
+          const asks = ACTIONS.find((one) => one.value === action.do)?.asks;
+          const text = "with" in action ? action.with : "";
+          return (
+            <Group key={at} gap="xs">
+              <Select aria-label="What is done" flex="1 1 14rem" data={ACTIONS} value={action.do} allowDeselect={false} onChange={(value) => setAction(at, make((value ?? "move") as Action["do"], text))} />
+              {asks && <TextInput aria-label={asks} placeholder={asks} flex="1 1 10rem" value={text} onChange={(e) => setAction(at, make(action.do, e.currentTarget.value))} />}
+              <CloseButton aria-label="Remove this action" onClick={() => setAction(at, null)} />
+            </Group>
+          );
+        })}
+        <Group><Button variant="default" size="compact-sm" onClick={() => setRule({ ...rule, actions: [...actions, { do: "read" }] })}>Do something else as well</Button></Group>
+      </Stack>
+      <Checkbox label="Try the later rules as well" checked={rule.go_on ?? false} onChange={(e) => setRule({ ...rule, go_on: e.currentTarget.checked })} />
+      <Checkbox label="For spam, too" checked={rule.even_junk ?? false} onChange={(e) => setRule({ ...rule, even_junk: e.currentTarget.checked })} />
+      <Switch label="In use" checked={!rule.disabled} onChange={(e) => setRule({ ...rule, disabled: !e.currentTarget.checked })} />
+      <ProblemAlert error={props.error} />
+    </Editor>
+  );
+}

@@ -1,0 +1,152 @@
+import { Alert, Badge, Button, FileButton, Group, Paper, Progress, Stack, Text, TextInput, Title } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api, request, type Schemas, sentence } from "../../shared/api/client";
+import { fieldError } from "../parts/accounts";
+import { Confirm, Loaded, ProblemAlert } from "../parts/feedback";
+import { Listing } from "../parts/listing";
+import { Page } from "../parts/page";
+import { useRights } from "../../shared/session";
+
+type Status = Schemas["UpdateStatus"];
+type Round = Schemas["UpdateRound"];
+
+/** Largest part of a file that the node takes at a time. */
+const PART = 1 << 20;
+
+export function UpdatesPage() {
+  const rights = useRights();
+  const status = useQuery({ queryKey: ["updates"], queryFn: () => api("get", "/updates"), refetchInterval: 3000 });
+  return (
+    <Page title="Updates" about="Appliances are updated one after the other. A release that does not work is taken back by itself, and the nodes after it stay as they are.">
+      <Loaded query={status}>
+        {(found) => (
+          <Stack gap="lg">
+            {found.round && <RoundPanel round={found.round} own={found.this_node} full={rights.full} />}
+            <Nodes status={found} />
+            {rights.full && found.nodes.some((node) => node.appliance && node.node === found.this_node) && <Offer status={found} />}
+            {rights.full && <WayBack status={found} />}
+          </Stack>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+function Nodes({ status }: { status: Status }) {
+  return (
+    <Listing label="Nodes" rows={status.nodes} rowKey={(node) => String(node.node)}
+      columns={[
+        { title: "Node", cell: (node) => `${node.node} (${node.host})` },
+        { title: "Runs", cell: (node) => <Group gap={6}>{node.running || "—"}{node.on_trial && <Badge color="yellow" variant="light">on trial</Badge>}</Group> },
+        { title: "State", cell: (node) => [node.work, node.last, node.note].filter(Boolean).map(sentence).join(" ") || "—" },
+      ]} />
+  );
+}
+
+function RoundPanel({ round, own, full }: { round: Round; own: number; full: boolean }) {
+  const queries = useQueryClient();
+  const stop = useMutation({ mutationFn: () => api("delete", "/updates/round"), onSuccess: () => queries.invalidateQueries({ queryKey: ["updates"] }) });
+  const all = round.done.length + round.waiting.length;
+  const color = { running: "blue", done: "green", stopped: "red" }[round.state];
+  const title = {
+    running: `The nodes are being updated to ${round.version}`,
+    done: `All nodes were updated to ${round.version}`,
+    stopped: `The update to ${round.version} was stopped`,
+  }[round.state];
+  return (
+    <Alert color={color} variant="light" title={title} role="status">
+      <Stack gap="xs">
+        <Progress value={(100 * round.done.length) / Math.max(1, all)} color={color} aria-label="Nodes that are done" />
+        <Text size="sm">{round.done.length} of {all} nodes have kept it. {round.note && sentence(round.note)}</Text>
+        <ProblemAlert error={stop.error} />
+        {full && round.state === "running" && round.leader === own && (
+          <Group><Button size="xs" variant="default" loading={stop.isPending} onClick={() => stop.mutate()}>Stop after this node</Button></Group>
+        )}
+      </Stack>
+    </Alert>
+  );
+}
+
+/** Lets this node start the release that was good before. */
+function WayBack({ status }: { status: Status }) {
+  const queries = useQueryClient();
+  const [asking, setAsking] = useState(false);
+  const own = status.nodes.find((node) => node.node === status.this_node);
+  const other = own?.installed.find((one) => one.version !== own.running && one.state.startsWith("good"));
+  const revert = useMutation({
+    mutationFn: () => api("post", "/updates/revert"),
+    onSuccess: async () => {
+      setAsking(false);
+      await queries.invalidateQueries({ queryKey: ["updates"] });
+    },
+  });
+  if (!other || status.round?.state === "running") return null;
+  return (
+    <Group>
+      <Button variant="default" onClick={() => setAsking(true)}>Let this node go back to {other.version}</Button>
+      <Confirm opened={asking} title={`Go back to ${other.version}`} action="Go back" busy={revert.isPending} error={revert.error}
+        onConfirm={() => revert.mutate()} onClose={() => setAsking(false)}>
+        <Text>This node starts again, now, with the release that was good before. That works while the newer one has not changed the format of the data; otherwise it does not serve, and its console leads forward again.</Text>
+      </Confirm>
+    </Group>
+  );
+}
+
+/** Sends a file in parts; `told` hears how much has arrived. */
+async function upload(file: File, told: (percent: number) => void): Promise<void> {
+  for (let offset = 0; offset < file.size; offset += PART) {
+    await request("put", `/updates/file?offset=${offset}&size=${file.size}`, file.slice(offset, offset + PART));
+    told((100 * Math.min(file.size, offset + PART)) / file.size);
+  }
+}
+
+function Offer({ status }: { status: Status }) {
+  const queries = useQueryClient();
+  const refresh = () => queries.invalidateQueries({ queryKey: ["updates"] });
+  const [percent, setPercent] = useState(0);
+  const [url, setUrl] = useState("");
+  const [asking, setAsking] = useState(false);
+  const send = useMutation({ mutationFn: (file: File) => upload(file, setPercent), onSettled: refresh });
+  const fetch = useMutation({ mutationFn: () => api("post", "/updates/fetch", { body: { url: url.trim() } }), onSuccess: refresh });
+  const begin = useMutation({
+    mutationFn: () => api("post", "/updates/round", { body: { nodes: [] } }),
+    onSuccess: async () => {
+      setAsking(false);
+      await refresh();
+    },
+  });
+  const offered = status.offered;
+  const coming = Boolean(offered && !offered.version && !offered.problem);
+  const busy = send.isPending || coming || status.round?.state === "running";
+  return (
+    <Paper withBorder p="md">
+      <Stack>
+        <Title order={2} size="h4">New release</Title>
+        <Group align="flex-end">
+          <FileButton onChange={(file) => file && send.mutate(file)} accept=".update" inputProps={{ "aria-label": "File with the update" }}>
+            {(props) => <Button {...props} variant="default" disabled={busy}>Upload a file</Button>}
+          </FileButton>
+          <TextInput label="or fetch it from" placeholder="https://" value={url} onChange={(e) => setUrl(e.currentTarget.value)} flex={1} miw={240}
+            error={fieldError(fetch.error, "url")} autoCapitalize="none" spellCheck={false} />
+          <Button variant="default" disabled={busy || url.trim() === ""} loading={fetch.isPending} onClick={() => fetch.mutate()}>Fetch</Button>
+        </Group>
+        {send.isPending && <Progress value={percent} aria-label="Uploaded" />}
+        {coming && !send.isPending && <Text size="sm" role="status">{Math.round((offered?.received ?? 0) / PART)} MiB have come.</Text>}
+        {offered?.problem && <Alert color="red" variant="light" role="alert" title={sentence(offered.problem)} />}
+        <ProblemAlert error={send.error ?? fetch.error} />
+        {offered?.version && (
+          <Group>
+            <Text>Release {offered.version} is here, and its signature is good.</Text>
+            <Button disabled={busy} onClick={() => setAsking(true)}>Update all nodes</Button>
+          </Group>
+        )}
+        <Confirm opened={asking} title={`Update to ${offered?.version ?? ""}`} action="Update all nodes" busy={begin.isPending} error={begin.error}
+          onConfirm={() => begin.mutate()} onClose={() => setAsking(false)}>
+          <Text>Each node starts again, one after the other, this one last. The users of a node go on at others meanwhile; with one node only, mail waits for some minutes.</Text>
+        </Confirm>
+      </Stack>
+    </Paper>
+  );
+}

@@ -1,0 +1,56 @@
+import { Group, Stack, Text, Title } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+
+import { api, type Schemas } from "../../../shared/api/client";
+import { AppPasswords } from "../../parts/app-passwords";
+import { Certificates } from "../../parts/certificates";
+import { Loaded } from "../../parts/feedback";
+import { RemoveButton } from "../../parts/remove";
+
+/** What a user signs on with besides the password, as an administrator sees and ends it. */
+export function Credentials({ user }: { user: Schemas["UserView"] }) {
+  const at = { id: user.id };
+  const credentials = useQuery({ queryKey: ["users", user.id, "credentials"], queryFn: () => api("get", "/users/{id}/credentials", { at }) });
+  return (
+    <Loaded query={credentials}>
+      {(found) => (
+        <>
+          <Stack gap="xs">
+            <Title order={3} size="h5">Second factor</Title>
+            <Group justify="space-between">
+              <Text size="sm">{found.totp ? `It is on; ${found.recovery_codes} recovery codes are left.` : "It is off. Users turn it on for themselves."}</Text>
+              {found.totp && (
+                <RemoveButton label="Turn off" what={`the second factor of ${user.name}`} onRemoved={() => undefined}
+                  consequence="For a lost telephone without recovery codes. The password alone is then enough for the pages."
+                  remove={() => api("delete", "/users/{id}/totp", { at })} />
+              )}
+            </Group>
+          </Stack>
+          <Stack gap="xs">
+            <Title order={3} size="h5">Application passwords</Title>
+            <AppPasswords passwords={found.app_passwords} login={user.mail || user.name}
+              make={({ name, services }) => api("post", "/users/{id}/app-passwords", { at, body: { name, services } })}
+              revoke={(credential) => api("delete", "/users/{id}/app-passwords/{credential}", { at: { ...at, credential } })} />
+          </Stack>
+          <UserCertificates user={user} />
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function UserCertificates({ user }: { user: Schemas["UserView"] }) {
+  const at = { id: user.id };
+  const found = useQuery({ queryKey: ["users", user.id, "certificates"], queryFn: () => api("get", "/users/{id}/certificates", { at }) });
+  return (
+    <Stack gap="xs">
+      <Title order={3} size="h5">Certificates</Title>
+      <Loaded query={found}>
+        {(certificates) => (
+          <Certificates certificates={certificates} add={({ certificate, label }) => api("post", "/users/{id}/certificates", { at, body: { certificate, label } })}
+            remove={(certificate) => api("delete", "/users/{id}/certificates", { at, query: { certificate } })} />
+        )}
+      </Loaded>
+    </Stack>
+  );
+}

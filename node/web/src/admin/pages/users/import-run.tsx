@@ -1,0 +1,126 @@
+import { Alert, Badge, Button, Chip, Group, Progress, Stack, Text } from "@mantine/core";
+import { useMutation, useQueryClient } from "@tanstack/react-query";
+import { useBlocker } from "@tanstack/react-router";
+import { useState } from "react";
+
+import { api, type Schemas, sentence } from "../../../shared/api/client";
+import { saveText } from "../../format";
+import { Empty, ProblemAlert } from "../../parts/feedback";
+import { Listing, Pages } from "../../parts/listing";
+
+type Row = Schemas["ImportRow"];
+
+export interface Table {
+  text: string;
+  domain: string | null;
+  template: string | null;
+}
+
+const SIZE = 50;
+
+/** Most users of one request, as the API says. */
+const MOST = 100;
+
+const STATES: Record<Row["state"], [string, string]> = {
+  new: ["new", "blue"],
+  made: ["made", "green"],
+  exists: ["there already", "gray"],
+  bad: ["cannot be made", "red"],
+};
+
+/** What becomes of each line, and making the users in steps: a break in between is gone on from. */
+export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean; undecided: boolean; onBegin: () => void }) {
+  const { table, generate } = props;
+  const queries = useQueryClient();
+  const [done, setDone] = useState<ReadonlyMap<number, Row>>(new Map());
+  const [saved, setSaved] = useState(false);
+  const rows = props.rows.map((row) => done.get(row.line) ?? row);
+  const waiting = rows.filter((row) => row.state === "new").map((row) => row.line);
+  const make = useMutation({
+    mutationFn: async () => {
+      props.onBegin();
+      const step = Math.min(MOST, Math.max(5, Math.ceil(waiting.length / 50)));
+      for (let at = 0; at < waiting.length; at += step) {
+        const body = { ...table, generate_passwords: generate, make: waiting.slice(at, at + step) };
+        const report = await api("post", "/users/import", { body });
+        setSaved(false);
+        setDone((before) => new Map([...before, ...report.rows.map((row) => [row.line, row] as const)]));
+      }
+    },
+    onSettled: async () => {
+      await queries.invalidateQueries({ queryKey: ["users"] });
+      await queries.invalidateQueries({ queryKey: ["groups"] });
+    },
+  });
+  const passwords = rows.filter((row) => row.password);
+  const unsaved = passwords.length > 0 && !saved;
+  useBlocker({
+    shouldBlockFn: () => (unsaved || make.isPending) && !window.confirm(unsaved ? "The generated passwords were not saved, and cannot be shown again. Leave all the same?" : "Users are being made. Leave all the same?"),
+    enableBeforeUnload: () => unsaved || make.isPending,
+  });
+  const save = () => {
+    saveText("posthouse-passwords.csv", `Name;Password\n${passwords.map((row) => `${row.name};${row.password}\n`).join("")}`);
+    setSaved(true);
+  };
+  const all = done.size + waiting.length;
+  const ended = done.size > 0 && waiting.length === 0;
+  const made = rows.filter((row) => row.state === "made").length;
+  return (
+    <Stack>
+      {(make.isPending || done.size > 0) && (
+        <div>
+          <Progress value={all ? (done.size / all) * 100 : 100} aria-label="Progress of the import" />
+          <Text size="sm" c="dimmed" mt={4} role="status" className="number">{done.size} of {all} lines are done</Text>
+        </div>
+      )}
+      <ProblemAlert error={make.error} />
+      {ended && <Alert color="green" variant="light" role="status" title={made === 1 ? "1 user was made" : `${made} users were made`} />}
+      {passwords.length > 0 && (
+        <Alert color="yellow" variant="light" title="Generated passwords: only now">
+          <Text size="sm" mb="xs">They are on this page until you leave it, and nowhere else. Hand them out, then remove the file.</Text>
+          <Button variant="default" onClick={save}>{saved ? "Save them again" : `Save names and passwords (${passwords.length})`}</Button>
+        </Alert>
+      )}
+      {!ended && (
+        <Group>
+          <Button onClick={() => make.mutate()} loading={make.isPending} disabled={waiting.length === 0 || props.undecided}>
+            {waiting.length === 0 ? "There is nobody to make" : `Make ${waiting.length} ${waiting.length === 1 ? "user" : "users"}`}
+          </Button>
+        </Group>
+      )}
+      <Rows rows={rows} />
+    </Stack>
+  );
+}
+
+function Rows({ rows }: { rows: Row[] }) {
+  const [shown, setShown] = useState("all");
+  const [page, setPage] = useState(1);
+  const count = (state: Row["state"]) => rows.filter((row) => row.state === state).length;
+  const states = (Object.keys(STATES) as Row["state"][]).filter((state) => count(state) > 0);
+  // a choice that no line has any more shows all
+  const chosen = states.find((state) => state === shown);
+  const found = chosen ? rows.filter((row) => row.state === chosen) : rows;
+  if (rows.length === 0) return <Empty title="The table has no lines below the first" />;
+  return (
+    <Stack>
+      {states.length > 1 && (
+        <Chip.Group value={chosen ?? "all"} onChange={(value) => { setShown(value); setPage(1); }}>
+          <Group gap="xs" role="radiogroup" aria-label="Which lines">
+            <Chip value="all">All {rows.length}</Chip>
+            {states.map((state) => <Chip key={state} value={state}>{`${count(state)} ${STATES[state][0]}`}</Chip>)}
+          </Group>
+        </Chip.Group>
+      )}
+      <Listing label="Lines of the table" rows={found.slice((page - 1) * SIZE, page * SIZE)} rowKey={(row) => row.line}
+        columns={[
+          { title: "Name", cell: (row) => row.name || "—" },
+          { title: "Full name", cell: (row) => row.display_name || "—" },
+          { title: "Line", cell: (row) => row.line },
+          { title: "State", cell: (row) => <Badge color={STATES[row.state][1]} variant="light">{STATES[row.state][0]}</Badge> },
+          { title: "Problem", cell: (row) => (row.problem ? sentence(row.problem) : "—") },
+        ]} />
+      <Pages total={found.length} size={SIZE} page={page} onPage={setPage} />
+    </Stack>
+  );
+}

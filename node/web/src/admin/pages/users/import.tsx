@@ -1,0 +1,182 @@
+import { Alert, Button, Code, FileButton, Group, List, Paper, Select, Stack, Switch, Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api, Problem, request, type Schemas } from "../../../shared/api/client";
+import { useDomains } from "../../parts/accounts";
+import { Empty, Loaded, ProblemAlert } from "../../parts/feedback";
+import { Page } from "../../parts/page";
+import { useRights } from "../../../shared/session";
+import { FromDirectory } from "./import-directory";
+import { ImportRun, type Table } from "./import-run";
+import { useTemplates } from "./templates";
+
+/** What a request may hold, less what stands around the table. */
+const LARGEST = 1_000_000;
+
+const EXAMPLE = `Name;FullName;MailAddress;Groups;Password
+anna;Anna Berg;anna.berg,info;staff;a good Passphrase 26
+ben;Ben Clark;;staff;`;
+
+/** How files are saved, by the names that the API has. */
+const CHARSETS: Record<string, string> = {
+  "utf-8": "Unicode (UTF-8)",
+  "utf-16le": "Unicode (UTF-16)",
+  "windows-1252": "Windows, Western Europe",
+  "windows-1250": "Windows, Central Europe",
+  "windows-1251": "Windows, Cyrillic",
+  macintosh: "Mac, Western Europe",
+  "x-mac-cyrillic": "Mac, Cyrillic",
+  ibm850: "DOS, Western Europe",
+};
+
+/** The text of a table, whatever it was saved in. */
+async function textOf(file: File, charset?: string): Promise<Schemas["TableText"]> {
+  if (file.size > LARGEST) throw new Problem(0, "large", "The file is larger than 1 MB.", "Divide the table, with the first line in each part.");
+  return request("post", `/users/import/text${charset ? `?charset=${encodeURIComponent(charset)}` : ""}`, file.slice());
+}
+
+/** Where the users come from: one table, or several where a directory has many. */
+interface Origin {
+  name: string;
+  tables: string[];
+  at: number;
+  /** What stands out. */
+  notes: string[];
+  /** The file that it was, and how it was read. */
+  saved?: { file: File; charset: string; doubt: Schemas["TableReading"][] };
+}
+
+export function ImportPage() {
+  const rights = useRights();
+  const [file, setFile] = useState<Origin | null>(null);
+  const [asking, setAsking] = useState(false);
+  const [problem, setProblem] = useState<unknown>(null);
+  // passwords were made then, which another table would throw away
+  const [begun, setBegun] = useState(false);
+  const choose = async (chosen: File | null, as?: string) => {
+    if (!chosen) return;
+    setProblem(null);
+    try {
+      const { text, charset, doubt } = await textOf(chosen, as);
+      setFile({ name: chosen.name, tables: [text], at: performance.now(), notes: [], saved: { file: chosen, charset, doubt } });
+    } catch (error) {
+      setProblem(error);
+    }
+  };
+  const take = (name: string, { tables, notes, disabled }: Schemas["DirectoryTable"]) => {
+    setAsking(false);
+    const leftOut = disabled > 0 ? [`${disabled} users are disabled in the directory and left out.`] : [];
+    setFile({ name, tables, at: performance.now(), notes: [...notes, ...leftOut] });
+  };
+  return (
+    <Page title="Import users" about="Makes local users from a table. Nothing is written before you have seen what becomes of each line."
+      actions={!begun && <>
+        {rights.full && <Button variant="default" onClick={() => setAsking(true)}>From a directory</Button>}
+        <FileButton onChange={(chosen) => void choose(chosen)} accept=".csv,.txt,.tsv,text/csv,text/plain" inputProps={{ "aria-label": "Table of users" }}>
+          {(props) => <Button {...props} variant={file ? "default" : "filled"}>{file ? "Choose another file" : "Choose a file"}</Button>}
+        </FileButton>
+      </>}>
+      <ProblemAlert error={problem} />
+      {file?.saved && !begun && <Saved of={file.saved} read={(charset) => void choose(file.saved?.file ?? null, charset)} />}
+      {file ? <Tables key={file.at} of={file} onBegin={() => setBegun(true)} /> : <Explanation />}
+      {asking && <FromDirectory take={take} close={() => setAsking(false)} />}
+    </Page>
+  );
+}
+
+/** A wrong code page shows in names: it can be changed as long as nobody was made. */
+function Saved({ of, read }: { of: NonNullable<Origin["saved"]>; read: (charset: string) => void }) {
+  const known = { ...CHARSETS, [of.charset]: CHARSETS[of.charset] ?? of.charset };
+  const undecided = of.doubt.length > 0;
+  return (
+    <Stack gap="xs">
+      {undecided && (
+        <Alert color="yellow" variant="light" title="It is not certain how this file was saved: which names are right?">
+          <Group>{of.doubt.map((one) => <Button key={one.charset} variant="default" onClick={() => read(one.charset)}>{one.sample}</Button>)}</Group>
+        </Alert>
+      )}
+      <Select label="Saved as" description="Choose another if letters in names are wrong" allowDeselect={false} maw={420} value={undecided ? null : of.charset} placeholder="not certain"
+        onChange={(value) => value && read(value)} data={Object.entries(known).map(([value, label]) => ({ value, label }))} />
+    </Stack>
+  );
+}
+
+function Explanation() {
+  return (
+    <Paper withBorder p="md">
+      <Stack gap="xs">
+        <Text>Save the table of a spreadsheet as CSV, or take the list of users that Microsoft 365, Google Workspace or Exchange exports. A line names the columns, in any order:</Text>
+        <Code block className="pre">{EXAMPLE}</Code>
+        <Text size="sm">
+          Only Name is needed. There may also be Description, GivenName, Surname, Title, Department, Company, Office, Phone, Mobile, Fax, HomePhone and
+          PostalAddress. Lists within a field are divided by commas. Users that are there already are passed over, so the same file can be sent again.
+        </Text>
+      </Stack>
+    </Paper>
+  );
+}
+
+function Tables({ of, onBegin }: { of: Origin; onBegin: () => void }) {
+  const [part, setPart] = useState(0);
+  // those that were looked at stay, with the passwords that were made there
+  const [seen, setSeen] = useState([0]);
+  const go = (to: number) => {
+    setPart(to);
+    if (!seen.includes(to)) setSeen([...seen, to]);
+  };
+  return (
+    <Stack>
+      {of.notes.length > 0 && <Alert color="yellow" variant="light" title="What stands out"><List size="sm">{of.notes.map((note) => <List.Item key={note}>{note}</List.Item>)}</List></Alert>}
+      {of.tables.length > 1 && (
+        <Select label="Part" description="There are too many users for one table: make those of each part" allowDeselect={false} maw={420} value={String(part)} onChange={(value) => go(Number(value))}
+          data={of.tables.map((_, at) => ({ value: String(at), label: `${at + 1} of ${of.tables.length}` }))} />
+      )}
+      {of.tables.length === 0 && <Empty title="There are no users" />}
+      {of.tables.map((text, at) => seen.includes(at) && (
+        <div key={at} hidden={at !== part}><Chosen file={{ name: of.name, text, at: of.at + at }} undecided={(of.saved?.doubt.length ?? 0) > 0} onBegin={onBegin} /></div>
+      ))}
+    </Stack>
+  );
+}
+
+function Chosen({ file, undecided, onBegin }: { file: { name: string; text: string; at: number }; undecided: boolean; onBegin: () => void }) {
+  const domains = useDomains().data ?? [];
+  const templates = useTemplates().data ?? [];
+  const [domain, setDomain] = useState<string | null>(null);
+  const [template, setTemplate] = useState<string | null>(null);
+  const [generate, setGenerate] = useState(true);
+  const [begun, setBegun] = useState(false);
+  const table: Table = { text: file.text, domain, template };
+  const checked = useQuery({
+    queryKey: ["import", file.at, domain, template],
+    queryFn: () => api("post", "/users/import", { body: { ...table, make: [] } }),
+    staleTime: Infinity, gcTime: 0, retry: false,
+  });
+  return (
+    <Stack>
+      <Text>Users from <b className="wrap">{file.name}</b></Text>
+      <Group align="flex-end">
+        {domains.length > 1 && (
+          <Select label="Domain" data={domains.map((one) => ({ value: one.id, label: one.name }))} allowDeselect={false} disabled={begun}
+            value={domain ?? domains.find((one) => one.primary)?.id ?? null} onChange={setDomain} />
+        )}
+        {templates.length > 0 && (
+          <Select label="Template" placeholder="none" clearable data={templates.map((one) => ({ value: one.id, label: one.name }))} value={template} onChange={setTemplate} disabled={begun} />
+        )}
+      </Group>
+      <Switch label="Generate passwords for those who have none in the table" description="You can save them once they are made. Without a password nobody can sign on with one." checked={generate}
+        disabled={begun} onChange={(e) => setGenerate(e.currentTarget.checked)} />
+      <Loaded query={checked}>
+        {(report) => (
+          <>
+            {report.unknown_columns.length > 0 && (
+              <Alert color="yellow" variant="light" title="Some columns are not known and not read">{report.unknown_columns.join(", ")}</Alert>
+            )}
+            <ImportRun key={`${domain}-${template}`} table={table} rows={report.rows} generate={generate} undecided={undecided} onBegin={() => { setBegun(true); onBegin(); }} />
+          </>
+        )}
+      </Loaded>
+    </Stack>
+  );
+}

@@ -1,0 +1,108 @@
+import { Button, NumberInput, Select, Stack, Switch, Textarea, TextInput } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api, type Schemas } from "../../../shared/api/client";
+import { bytes, lines } from "../../format";
+import { fieldError, useDomains } from "../../parts/accounts";
+import { Editor } from "../../parts/editor";
+import { Empty, Loaded } from "../../parts/feedback";
+import { GroupChoice } from "../../parts/group-choice";
+import { Listing } from "../../parts/listing";
+import { Page } from "../../parts/page";
+import { RemoveButton } from "../../parts/remove";
+import { RIGHTS, rightsLabel, useRights } from "../../../shared/session";
+
+type Template = Schemas["TemplateView"];
+
+const MIB = 1048576;
+
+export function useTemplates() {
+  return useQuery({ queryKey: ["templates"], queryFn: () => api("get", "/templates") });
+}
+
+export function TemplatesPage() {
+  const templates = useTemplates();
+  const rights = useRights();
+  const [opened, setOpened] = useState<{ template?: Template } | null>(null);
+  return (
+    <Page title="Templates" about="What new users have in common. Users that were made from a template do not change with it."
+      actions={rights.full && <Button onClick={() => setOpened({})}>Add a template</Button>}>
+      <Loaded query={templates}>
+        {(found) =>
+          found.length === 0 ? (
+            <Empty title="There are no templates yet">With one, new users get groups, limits and addresses by themselves.</Empty>
+          ) : (
+            <Listing label="Templates" rows={found} rowKey={(one) => one.id} onOpen={(template) => setOpened({ template })}
+              columns={[
+                { title: "Template", cell: (one) => one.name },
+                { title: "Groups", cell: (one) => one.group_names.filter(Boolean).join(", ") || "—" },
+                { title: "Largest mailbox", cell: (one) => (one.quota_bytes === 0 ? "unlimited" : one.quota_bytes ? bytes(one.quota_bytes) : "—") },
+                { title: "Addresses", cell: (one) => one.addresses.join(", ") || "—" },
+                { title: "Administers", cell: (one) => (one.rights === "none" ? "—" : rightsLabel(one.rights)) },
+              ]} />
+          )
+        }
+      </Loaded>
+      {opened && <TemplateEditor before={opened.template} close={() => setOpened(null)} />}
+    </Page>
+  );
+}
+
+function TemplateEditor({ before, close }: { before?: Template; close: () => void }) {
+  const queries = useQueryClient();
+  const readOnly = !useRights().full;
+  const domains = useDomains().data ?? [];
+  const [name, setName] = useState(before?.name ?? "");
+  const [description, setDescription] = useState(before?.description ?? "");
+  const [domain, setDomain] = useState(before?.domain ?? null);
+  const [rights, setRights] = useState<Schemas["RightsName"]>(before?.rights ?? "none");
+  const [quota, setQuota] = useState<number | string>(before?.quota_bytes == null ? "" : before.quota_bytes / MIB);
+  const [items, setItems] = useState<number | string>(before?.quota_items ?? "");
+  const [inside, setInside] = useState(before?.own_domain_only ?? false);
+  const [largest, setLargest] = useState<number | string>(before?.max_message_bytes ? before.max_message_bytes / MIB : "");
+  const [groups, setGroups] = useState((before?.groups ?? []).map((id, at) => ({ id, name: before?.group_names[at] ?? "" })));
+  const [addresses, setAddresses] = useState(before?.addresses.join("\n") ?? "");
+  const save = useMutation({
+    mutationFn: () => {
+      const body: Schemas["Template"] = {
+        name: name.trim(), description, domain, rights, groups: groups.map((group) => group.id), addresses: lines(addresses),
+        quota_bytes: quota === "" ? null : Math.round(Number(quota) * MIB), quota_items: items === "" ? null : Number(items),
+        own_domain_only: inside, max_message_bytes: largest === "" ? null : Math.round(Number(largest) * MIB),
+      };
+      return before ? api("put", "/templates/{id}", { at: { id: before.id }, body }) : api("post", "/templates", { body });
+    },
+    onSuccess: async () => {
+      close();
+      await queries.invalidateQueries();
+    },
+  });
+  return (
+    <Editor title={before?.name ?? "Add a template"} opened onClose={close} busy={save.isPending} error={save.error}
+      onSave={readOnly ? undefined : () => save.mutate()}
+      extra={before && !readOnly && (
+        <RemoveButton what={before.name} consequence="Users that were made from it stay as they are." onRemoved={close}
+          remove={() => api("delete", "/templates/{id}", { at: { id: before.id } })} />
+      )}>
+      <Stack>
+        <TextInput label="Name" required value={name} readOnly={readOnly} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")} data-autofocus />
+        <TextInput label="Description" description="Copied to the users" value={description} readOnly={readOnly} onChange={(e) => setDescription(e.currentTarget.value)}
+          error={fieldError(save.error, "description")} />
+        {domains.length > 1 && (
+          <Select label="Only for users of" placeholder="any domain" clearable value={domain} onChange={setDomain} disabled={readOnly}
+            data={domains.map((one) => ({ value: one.id, label: one.name }))} />
+        )}
+        <GroupChoice label="Groups" description="Local groups that the users become members of" groups={groups} set={setGroups} readOnly={readOnly} error={fieldError(save.error, "groups")} />
+        <Textarea label="Further addresses" description="Patterns with {name}, {given} and {surname}, such as {given}.{surname}; one in each line" value={addresses} readOnly={readOnly}
+          autosize minRows={1} onChange={(e) => setAddresses(e.currentTarget.value)} error={fieldError(save.error, "addresses")} autoCapitalize="none" spellCheck={false} />
+        <NumberInput label="Largest mailbox in MiB" description="0 is unlimited" placeholder="as the settings say" value={quota} onChange={setQuota} min={0} readOnly={readOnly} />
+        <NumberInput label="Most messages" placeholder="unlimited" value={items} onChange={setItems} min={0} allowDecimal={false} readOnly={readOnly} />
+        <NumberInput label="Largest message to send in MiB" placeholder="as the settings say" value={largest} onChange={setLargest} min={0} readOnly={readOnly} />
+        <Switch label="Mail of the own domain only" description="Neither send to others nor get mail from them" checked={inside} disabled={readOnly}
+          onChange={(e) => setInside(e.currentTarget.checked)} />
+        <Select label="May administer" data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly}
+          onChange={(value) => setRights((value ?? "none") as Schemas["RightsName"])} />
+      </Stack>
+    </Editor>
+  );
+}

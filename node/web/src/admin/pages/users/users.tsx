@@ -1,0 +1,183 @@
+import { Badge, Button, Checkbox, NumberInput, Select, Stack, Switch, Tabs, Text } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { Link } from "@tanstack/react-router";
+import { useState } from "react";
+
+import { api, type Schemas } from "../../../shared/api/client";
+import { bytes, when } from "../../format";
+import { AccountFields, AccountsPage, accountForm, accountInput, newAccount, PublishedSwitch } from "../../parts/accounts";
+import { Editor } from "../../parts/editor";
+import { ExportButton } from "../../parts/export";
+import { ProblemAlert } from "../../parts/feedback";
+import { newPerson, PersonFields } from "../../parts/person";
+import { Calendars } from "../../parts/sharing/calendars";
+import { MailFolders } from "../../parts/sharing/mail-folders";
+import { RIGHTS, rightsLabel, useRights } from "../../../shared/session";
+import { LIVE } from "../cluster/cluster";
+import { MailboxPlace } from "../cluster/mailbox";
+import { Photo } from "./photo";
+import { RemoveUser, Successor } from "./remove";
+import { SeveralEditor } from "./several";
+import { NewPassword, SignOn } from "./sign-on";
+import { useTemplates } from "./templates";
+
+type User = Schemas["UserView"];
+
+/** Days without a sign-on after which somebody may have left. */
+const IDLE = 90;
+
+export function UsersPage() {
+  return (
+    <AccountsPage<User>
+      title="Users"
+      about="Everybody with a mailbox. Users of an external directory appear here by themselves."
+      kind="users"
+      add="Add a user"
+      more={<ImportLinks />}
+      filter={`Not signed on for ${IDLE} days`}
+      load={(query, idle) => api("get", "/users", { query: { ...query, idle_days: idle ? IDLE : undefined } })}
+      columns={[
+        { title: "Name", cell: (user) => user.display_name || user.name },
+        { title: "Address", cell: (user) => user.mail },
+        { title: "Kind", cell: (user) => (user.mapped ? "Directory" : "Local") },
+        { title: "State", cell: (user) => <StateBadge user={user} /> },
+        { title: "Last sign-on", cell: (user) => (user.last_sign_on ? when(user.last_sign_on) : "—") },
+        { title: "Administers", cell: (user) => (user.effective_rights === "none" ? "—" : rightsLabel(user.effective_rights)) },
+      ]}
+      editor={(opened, close) => (opened.id ? <ExistingUser id={opened.id} close={close} /> : <UserEditor close={close} />)}
+      several={(chosen, close, done) => <SeveralEditor users={chosen} close={close} done={done} />}
+    />
+  );
+}
+
+function ImportLinks() {
+  return (
+    <>
+      <Button component={Link} to="/templates" variant="default">Templates</Button>
+      <Button component={Link} to="/import" variant="default">Import</Button>
+      <ExportButton />
+    </>
+  );
+}
+
+function StateBadge({ user }: { user: User }) {
+  if (user.purpose !== "person") return <Badge color="blue" variant="light">{user.purpose === "shared" ? "shared mailbox" : "public folders"}</Badge>;
+  return user.enabled ? (
+    <Badge color="green" variant="light">enabled</Badge>
+  ) : (
+    <Badge color="gray" variant="light" title={user.disabled_because}>{user.successor ? "being removed" : "disabled"}</Badge>
+  );
+}
+
+export function ExistingUser({ id, close, tab }: { id: string; close: () => void; tab?: "sharing" }) {
+  const query = useQuery({ queryKey: ["users", id], queryFn: () => api("get", "/users/{id}", { at: { id } }), gcTime: 0,
+    refetchInterval: (now) => (now.state.data?.successor ? LIVE : false) });
+  if (!query.data) {
+    return <Editor title="User" opened onClose={close}>{query.error ? <ProblemAlert error={query.error} /> : <Text>Loading …</Text>}</Editor>;
+  }
+  return <UserEditor key={query.data.changed} before={query.data} close={close} first={tab} />;
+}
+
+function UserEditor({ before, close, first }: { before?: User; close: () => void; first?: "sharing" }) {
+  const rights = useRights();
+  const queries = useQueryClient();
+  const readOnly = !rights.changeAccounts;
+  const [account, setAccount] = useState(before ? accountForm(before) : newAccount);
+  const [person, setPerson] = useState<Schemas["PersonView"]>(before?.person ?? newPerson);
+  const [own, setOwn] = useState<Schemas["RightsName"]>(before?.rights ?? "none");
+  const [quota, setQuota] = useState<number | string>(before?.quota_bytes == null ? "" : before.quota_bytes / 1048576);
+  const [items, setItems] = useState<number | string>(before?.quota_items ?? "");
+  const [inside, setInside] = useState(before?.own_domain_only ?? false);
+  const [largest, setLargest] = useState<number | string>(before?.max_message_bytes ? before.max_message_bytes / 1048576 : "");
+  const [password, setPassword] = useState("");
+  const [mustChange, setMustChange] = useState(false);
+  const [template, setTemplate] = useState<string | null>(null);
+  const [tab, setTab] = useState<string | null>(readOnly ? "account" : first ?? "account");
+  const templates = useTemplates().data ?? [];
+  const save = useMutation({
+    mutationFn: () => {
+      const body = {
+        ...accountInput(account, before),
+        person,
+        rights: own,
+        quota_bytes: quota === "" ? null : Math.round(Number(quota) * 1048576),
+        quota_items: items === "" ? null : Number(items),
+        own_domain_only: inside,
+        max_message_bytes: largest === "" ? null : Math.round(Number(largest) * 1048576),
+      };
+      return before
+        ? api("put", "/users/{id}", { at: { id: before.id }, body })
+        : api("post", "/users", { body: { ...body, password: password || null, template, must_change_password: mustChange && password !== "" } });
+    },
+    onSuccess: async () => {
+      close();
+      await queries.invalidateQueries();
+    },
+  });
+  const title = before ? before.display_name || before.name : "Add a user";
+  return (
+    <Editor title={title} opened onClose={close} busy={save.isPending} error={save.error} onSave={readOnly ? undefined : () => save.mutate()}
+      extra={before && !readOnly && before.removable && <RemoveUser user={before} onRemoved={close} />}>
+      {before && <Successor user={before} />}
+      <Tabs value={tab} onChange={setTab} keepMounted>
+        <Tabs.List>
+          <Tabs.Tab value="account">Account</Tabs.Tab>
+          <Tabs.Tab value="person">Person</Tabs.Tab>
+          <Tabs.Tab value="limits">Rights and limits</Tabs.Tab>
+          {before && !readOnly && <Tabs.Tab value="sign-on">Sign-on</Tabs.Tab>}
+          {before && !readOnly && <Tabs.Tab value="sharing">Sharing</Tabs.Tab>}
+          {before && rights.full && <Tabs.Tab value="mailbox">Mailbox</Tabs.Tab>}
+        </Tabs.List>
+        <Tabs.Panel value="account" pt="md">
+          <Stack>
+            <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel="Login name"
+              nameHelp={before ? "After a change the old address keeps working." : "Also the first part of the mail address."}
+              withAddresses="One in each line: a name in the same domain, or a full address. Others see the first one." />
+            {!before && <NewPassword password={password} set={setPassword} name={account.name} error={save.error} />}
+            {!before && password !== "" && (
+              <Checkbox label="Must choose another one at the first sign-on" checked={mustChange} onChange={(e) => setMustChange(e.currentTarget.checked)} />
+            )}
+            {!before && templates.length > 0 && (
+              <Select label="Template" description="For what is left empty here" placeholder="none" clearable value={template} onChange={setTemplate}
+                data={templates.map((one) => ({ value: one.id, label: one.name }))} />
+            )}
+            <PublishedSwitch form={account} set={setAccount} readOnly={readOnly} />
+          </Stack>
+        </Tabs.Panel>
+        <Tabs.Panel value="person" pt="md">
+          <Stack>
+            {before && <Photo user={before} readOnly={readOnly || before.mapped} />}
+            <PersonFields person={person} set={setPerson} readOnly={readOnly || Boolean(before?.mapped)} error={save.error} />
+          </Stack>
+        </Tabs.Panel>
+        <Tabs.Panel value="limits" pt="md">
+          <Stack>
+            <Select label="May administer" data={RIGHTS} value={own} allowDeselect={false} disabled={readOnly}
+              onChange={(value) => setOwn((value ?? "none") as Schemas["RightsName"])} />
+            {before && before.effective_rights !== before.rights && (
+              <Text size="sm" c="dimmed">With the rights of groups: {rightsLabel(before.effective_rights)}.</Text>
+            )}
+            <NumberInput label="Largest mailbox in MiB" placeholder="as the settings say" value={quota} onChange={setQuota} min={0} readOnly={readOnly}
+              description={`0 is unlimited${before ? `; in use: ${bytes(before.used_bytes)} in ${before.used_items ?? "—"} messages` : ""}`} />
+            <NumberInput label="Most messages" placeholder="unlimited" value={items} onChange={setItems} min={0} allowDecimal={false} readOnly={readOnly} />
+            <NumberInput label="Largest message to send in MiB" placeholder="as the settings say" value={largest} onChange={setLargest} min={0} readOnly={readOnly} />
+            <Switch label="Mail of the own domain only" description="Neither sends to others nor gets mail from them" checked={inside} disabled={readOnly}
+              onChange={(e) => setInside(e.currentTarget.checked)} />
+            {before?.effective_own_domain_only && !before.own_domain_only && (
+              <Text size="sm" c="dimmed">A group that the user is in limits the mail to the own domain.</Text>
+            )}
+          </Stack>
+        </Tabs.Panel>
+        {before && !readOnly && <Tabs.Panel value="sign-on" pt="md"><SignOn user={before} /></Tabs.Panel>}
+        {before && !readOnly && (
+          <Tabs.Panel value="sharing" pt="md">
+            {tab === "sharing" && (
+              <Stack gap="lg"><MailFolders home={`/users/${before.id}`} kind={before.purpose} /><Calendars home={`/users/${before.id}`} /></Stack>
+            )}
+          </Tabs.Panel>
+        )}
+        {before && rights.full && <Tabs.Panel value="mailbox" pt="md"><MailboxPlace user={before} /></Tabs.Panel>}
+      </Tabs>
+    </Editor>
+  );
+}

@@ -1,0 +1,40 @@
+import { MultiSelect } from "@mantine/core";
+import { useDebouncedValue } from "@mantine/hooks";
+import { keepPreviousData, useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api } from "../../shared/api/client";
+
+export interface ChosenGroup {
+  id: string;
+  name: string;
+}
+
+/** Groups, found by typing: there may be thousands. */
+export function GroupChoice(props: {
+  label: string;
+  description?: string;
+  placeholder?: string;
+  groups: ChosenGroup[];
+  set: (groups: ChosenGroup[]) => void;
+  /** Most that can be chosen. */
+  most?: number;
+  readOnly?: boolean;
+  error?: string;
+}) {
+  const [search, setSearch] = useState("");
+  const [wanted] = useDebouncedValue(search.trim(), 200);
+  const found = useQuery({
+    queryKey: ["groups", "choice", wanted],
+    queryFn: () => api("get", "/groups", { query: { search: wanted, limit: 20 } }),
+    placeholderData: keepPreviousData,
+  });
+  const offered = (found.data?.items ?? []).map(({ id, name }) => ({ id, name }));
+  const known = [...props.groups, ...offered.filter((group) => !props.groups.some((one) => one.id === group.id))];
+  return (
+    <MultiSelect label={props.label} description={props.description} placeholder={props.groups.length === 0 ? props.placeholder : undefined}
+      data={known.map((group) => ({ value: group.id, label: group.name || "a group that was removed" }))} value={props.groups.map((group) => group.id)}
+      onChange={(ids) => props.set(known.filter((group) => ids.includes(group.id)))} maxValues={props.most} disabled={props.readOnly} error={props.error}
+      searchable searchValue={search} onSearchChange={setSearch} filter={({ options }) => options} nothingFoundMessage={found.isFetching ? "Searching …" : "No group matches"} />
+  );
+}

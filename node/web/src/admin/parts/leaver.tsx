@@ -1,0 +1,72 @@
+import { Alert, Button, Checkbox, Group, Select, Stack, TextInput } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api, type Schemas } from "../../shared/api/client";
+import { fieldError } from "./accounts";
+import { ProblemAlert } from "./feedback";
+
+type View = Schemas["LeaverMailView"];
+type Input = Schemas["LeaverMailInput"];
+type Of = { user: string } | { domain: string };
+
+const load = (of: Of): Promise<View> =>
+  "user" in of
+    ? api("get", "/users/{id}/leaver-mail", { at: { id: of.user } })
+    : api("get", "/domains/{id}/leaver-mail", { at: { id: of.domain } });
+
+const store = (of: Of, body: Input): Promise<View> =>
+  "user" in of
+    ? api("put", "/users/{id}/leaver-mail", { at: { id: of.user }, body })
+    : api("put", "/domains/{id}/leaver-mail", { at: { id: of.domain }, body });
+
+/** What becomes of the mail of a user, or of a domain's users, after leaving. Takes effect at once. */
+export function LeaverMail({ of, readOnly }: { of: Of; readOnly?: boolean }) {
+  const query = useQuery({ queryKey: ["leaver-mail", of], queryFn: () => load(of), gcTime: 0 });
+  if (!query.data) return <ProblemAlert error={query.error} />;
+  return <Choice key={JSON.stringify(query.data)} of={of} before={query.data} readOnly={readOnly} />;
+}
+
+function Choice({ of, before, readOnly }: { of: Of; before: View; readOnly?: boolean }) {
+  const queries = useQueryClient();
+  const [mail, setMail] = useState(before.mail);
+  const [to, setTo] = useState(before.to);
+  const [copy, setCopy] = useState(before.copy);
+  const [outside, setOutside] = useState(before.outside);
+  const ofDomain = "domain" in of;
+  const save = useMutation({
+    mutationFn: () => store(of, { mail, to, copy, ...(ofDomain && { outside }) }),
+    onSuccess: () => queries.invalidateQueries({ queryKey: ["leaver-mail"] }),
+  });
+  const changed = mail !== before.mail || to !== before.to || copy !== before.copy || outside !== before.outside;
+  const choices = [
+    ...(ofDomain ? [] : [{ value: "domain", label: "As the domain says" }]),
+    { value: "keep", label: "Keep it in the mailbox" },
+    { value: "forward", label: "Forward it" },
+    { value: "reject", label: "Refuse it" },
+  ];
+  return (
+    <Stack gap="xs">
+      <Select label={ofDomain ? "Mail for users who left" : "Mail after leaving"} data={choices} value={mail} allowDeselect={false} disabled={readOnly}
+        description={`For users who are disabled or have expired. Now: ${before.holds}.`}
+        onChange={(value) => setMail((value ?? before.mail) as View["mail"])} />
+      {mail === "forward" && (
+        <>
+          <TextInput label="Forward to" description="A name in the same domain, or a full address" value={to} readOnly={readOnly} required
+            onChange={(e) => setTo(e.currentTarget.value)} error={fieldError(save.error, "to")} autoCapitalize="none" spellCheck={false} />
+          <Checkbox label="Keep a copy in the mailbox" checked={copy} disabled={readOnly} onChange={(e) => setCopy(e.currentTarget.checked)} />
+        </>
+      )}
+      {ofDomain && (
+        <Checkbox label="It may be forwarded to other domains" checked={outside} disabled={readOnly} onChange={(e) => setOutside(e.currentTarget.checked)} />
+      )}
+      {!readOnly && (
+        <Group>
+          <Button variant="default" disabled={!changed} loading={save.isPending} onClick={() => save.mutate()}>Set what becomes of the mail</Button>
+        </Group>
+      )}
+      {save.isSuccess && !changed && <Alert color="green" role="status">It is set.</Alert>}
+      <ProblemAlert error={save.error} />
+    </Stack>
+  );
+}

@@ -1,0 +1,133 @@
+import { Alert, Button, Group, NumberInput, Select, Stack, Table, Text, Textarea, TextInput } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api, type Schemas } from "../../shared/api/client";
+import { lines } from "../format";
+import { Loaded, ProblemAlert } from "./feedback";
+
+type View = Schemas["MappingView"];
+type Mapping = Schemas["MappingInput"];
+
+const CHANGES = [
+  { value: "auto", label: "As suits the kind of directory" },
+  { value: "ldap", label: "By LDAP" },
+  { value: "kerberos", label: "At the Kerberos server (kpasswd)" },
+  { value: "never", label: "Not here" },
+];
+
+/** How a source is mapped: attributes by field, filters, branches, and who is chosen; tried on a real entry before it is applied. */
+export function MappingPanel({ id, readOnly }: { id: string; readOnly: boolean }) {
+  const mapping = useQuery({ queryKey: ["sources", id, "mapping"], queryFn: () => api("get", "/sources/{id}/mapping", { at: { id } }) });
+  return <Loaded query={mapping}>{(view) => <MappingForm key={JSON.stringify(view.mapping)} id={id} view={view} readOnly={readOnly} />}</Loaded>;
+}
+
+function MappingForm({ id, view, readOnly }: { id: string; view: View; readOnly: boolean }) {
+  const queries = useQueryClient();
+  const [attributes, setAttributes] = useState<Record<string, string>>(
+    Object.fromEntries(view.fields.map((field) => [field.name, field.attributes.join(", ")])),
+  );
+  const [filters, setFilters] = useState<Record<string, string>>(Object.fromEntries(view.classes.map((row) => [row.name, row.filter])));
+  const [bases, setBases] = useState((view.mapping.bases ?? []).join("\n"));
+  const [realm, setRealm] = useState(view.mapping.realm ?? "");
+  const [mode, setMode] = useState<NonNullable<Mapping["mode"]>>(view.mapping.mode ?? "all");
+  const [change, setChange] = useState<NonNullable<Mapping["password_change"]>>(view.mapping.password_change ?? "auto");
+  const [hours, setHours] = useState<number | string>(view.mapping.cached_passwords_hours ?? "");
+  const [entry, setEntry] = useState("");
+  const list = (text: string) => text.split(",").map((part) => part.trim()).filter(Boolean);
+  const body = (): Mapping => ({
+    attributes: Object.fromEntries(
+      view.fields
+        .map((field) => [field.name, list(attributes[field.name] ?? "")] as const)
+        .filter(([name, given]) => given.join() !== view.fields.find((field) => field.name === name)?.defaults.join()),
+    ),
+    filters: Object.fromEntries(
+      view.classes.map((row) => [row.name, (filters[row.name] ?? "").trim()] as const)
+        .filter(([name, given]) => given !== view.classes.find((row) => row.name === name)?.default),
+    ),
+    bases: lines(bases),
+    realm: realm.trim(),
+    mode,
+    chosen: view.mapping.chosen ?? [],
+    password_change: change,
+    cached_passwords_hours: hours === "" ? null : Number(hours),
+  });
+  const refresh = () => queries.invalidateQueries();
+  const save = useMutation({ mutationFn: () => api("put", "/sources/{id}/mapping", { at: { id }, body: body() }), onSuccess: refresh });
+  const look = useMutation({
+    mutationFn: () => api("post", "/sources/{id}/entry", { at: { id }, body: { entry, mapping: body() } }),
+  });
+  const choose = useMutation({
+    mutationFn: (remove: boolean) => api("post", "/sources/{id}/chosen", { at: { id }, body: { entries: [entry], remove } }),
+    onSuccess: refresh,
+  });
+  const found = look.data;
+  return (
+    <Stack>
+      {view.problem && <Alert color="red" variant="light">{view.problem}</Alert>}
+      <Select label="Who is mapped" allowDeselect={false} disabled={readOnly} value={mode} onChange={(value) => setMode(value === "chosen" ? "chosen" : "all")}
+        data={[{ value: "all", label: "Everybody" }, { value: "chosen", label: `Those who were chosen (${(view.mapping.chosen ?? []).length})` }]} />
+      <Select label="Users change their passwords here" description="On their own page, and at the sign-on when it has expired" allowDeselect={false} disabled={readOnly} value={change}
+        onChange={(value) => setChange((value ?? "auto") as typeof change)} data={CHANGES} />
+      <NumberInput label="Passwords while it does not answer" description="Hours that the last right password of a user counts; 0: never; empty: as the settings have it for all"
+        min={0} max={8760} allowDecimal={false} readOnly={readOnly} value={hours} onChange={setHours} />
+      {view.classes.length > 0 && (
+        <>
+          <Textarea label="Branches" description="Distinguished names, one in each line; empty: below the base" autosize minRows={1} spellCheck={false}
+            readOnly={readOnly} value={bases} onChange={(e) => setBases(e.currentTarget.value)} />
+          <TextInput label="Kerberos realm" description="Empty: the directory’s domain in capitals" readOnly={readOnly} value={realm}
+            onChange={(e) => setRealm(e.currentTarget.value)} />
+        </>
+      )}
+      {view.classes.map((row) => (
+        <Textarea key={row.name} label={`Filter for ${row.name}`} description="Empty: none are mapped" autosize minRows={1} spellCheck={false} readOnly={readOnly}
+          value={filters[row.name] ?? ""} onChange={(e) => setFilters({ ...filters, [row.name]: e.currentTarget.value })} />
+      ))}
+      {view.fields.map((field) => (
+        <TextInput key={field.name} label={field.name.replaceAll("_", " ")} description={field.description} spellCheck={false} readOnly={readOnly}
+          placeholder={field.defaults.join(", ")} value={attributes[field.name] ?? ""}
+          onChange={(e) => setAttributes({ ...attributes, [field.name]: e.currentTarget.value })} />
+      ))}
+      {!readOnly && (
+        <>
+          <TextInput label="Try it on an entry" description="Login name, address, name or distinguished name" spellCheck={false} autoCapitalize="none"
+            value={entry} onChange={(e) => setEntry(e.currentTarget.value)} />
+          <Group>
+            <Button variant="default" disabled={!entry.trim()} loading={look.isPending} onClick={() => look.mutate()}>Show what becomes of it</Button>
+            <Button variant="default" disabled={!entry.trim()} loading={choose.isPending} onClick={() => choose.mutate(false)}>Choose it</Button>
+            <Button variant="default" disabled={!entry.trim()} loading={choose.isPending} onClick={() => choose.mutate(true)}>Choose it no longer</Button>
+            <Button loading={save.isPending} onClick={() => save.mutate()}>Save the mapping</Button>
+          </Group>
+        </>
+      )}
+      <ProblemAlert error={save.error ?? look.error ?? choose.error} />
+      {save.isSuccess && <Text size="sm" role="status">The mapping was saved; the directory is being read.</Text>}
+      {found && <Entry found={found} />}
+    </Stack>
+  );
+}
+
+function Entry({ found }: { found: Schemas["SourceEntryPreview"] }) {
+  const account = found.account;
+  return (
+    <Stack gap="xs">
+      <Text size="sm" className="wrap">{found.dn}</Text>
+      {account && (
+        <Text size="sm">
+          {account.kind} {account.name}, shown as “{account.display_name}” {account.mail && `with ${account.mail}`} {account.state}
+        </Text>
+      )}
+      {found.warnings.map((warning) => <Alert key={warning} color="yellow" variant="light">{warning}</Alert>)}
+      <Table aria-label="Fields of the entry">
+        <Table.Tbody>
+          {found.fields.filter((field) => field.values.length > 0).map((field) => (
+            <Table.Tr key={field.field}>
+              <Table.Th scope="row">{field.field.replaceAll("_", " ")}</Table.Th>
+              <Table.Td className="wrap">{field.values.join(", ")}</Table.Td>
+            </Table.Tr>
+          ))}
+        </Table.Tbody>
+      </Table>
+    </Stack>
+  );
+}

@@ -1,0 +1,82 @@
+import { Button, Group, NumberInput, Paper, Select, Stack, Switch, Text, Textarea, Title } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api, type Schemas } from "../../shared/api/client";
+import { lines } from "../format";
+import { fieldError } from "./accounts";
+import { Editor } from "./editor";
+import { Loaded, ProblemAlert } from "./feedback";
+import { Listing } from "./listing";
+import { serverInput, ServerFields, Talk } from "./relay";
+import { RemoveButton } from "./remove";
+
+type Pickup = Schemas["PickupView"];
+
+/** Servers where mail waits until they are asked for it. */
+export function Pickups({ domains }: { domains: string[] }) {
+  const pickups = useQuery({ queryKey: ["pickups"], queryFn: () => api("get", "/pickups") });
+  const [opened, setOpened] = useState<{ pickup?: Pickup } | null>(null);
+  return (
+    <Paper withBorder p="md">
+      <Stack>
+        <Group justify="space-between">
+          <Title order={2} size="h4">Mail that waits elsewhere</Title>
+          <Button variant="default" onClick={() => setOpened({})}>Add a server</Button>
+        </Group>
+        <Text size="sm">Some providers keep a company&apos;s mail until its server asks for it (ETRN).</Text>
+        <Loaded query={pickups}>
+          {(found) => found.length === 0 ? null : (
+            <Listing label="Servers where mail waits" rows={found} rowKey={(one) => one.id} onOpen={(pickup) => setOpened({ pickup })}
+              columns={[
+                { title: "Server", cell: (one) => one.server.host },
+                { title: "Domains", cell: (one) => one.domains.join(", ") },
+                { title: "Asked", cell: (one) => (one.disabled ? "not now" : `every ${one.every} min${one.during && `, ${one.during}`}`) },
+              ]} />
+          )}
+        </Loaded>
+        {opened && <PickupEditor before={opened.pickup} domains={domains} close={() => setOpened(null)} />}
+      </Stack>
+    </Paper>
+  );
+}
+
+function PickupEditor({ before, domains, close }: { before?: Pickup; domains: string[]; close: () => void }) {
+  const queries = useQueryClient();
+  const times = useQuery({ queryKey: ["times"], queryFn: () => api("get", "/times") });
+  const [server, setServer] = useState(serverInput(before?.server));
+  const [wanted, setWanted] = useState((before?.domains ?? domains).join("\n"));
+  const [every, setEvery] = useState<number | string>(before?.every ?? 15);
+  const [during, setDuring] = useState(before?.during ?? "");
+  const [disabled, setDisabled] = useState(before?.disabled ?? false);
+  const save = useMutation({
+    mutationFn: () => {
+      const body = { server, domains: lines(wanted), every: Number(every), during, disabled, description: before?.description ?? "" };
+      return before ? api("put", "/pickups/{id}", { at: { id: before.id }, body }) : api("post", "/pickups", { body });
+    },
+    onSuccess: async () => {
+      close();
+      await queries.invalidateQueries();
+    },
+  });
+  const ask = useMutation({ mutationFn: (id: string) => api("post", "/pickups/{id}/ask", { at: { id } }) });
+  return (
+    <Editor title={before?.server.host ?? "Add a server"} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
+      extra={before && <RemoveButton what={before.server.host} consequence="It is not asked for mail any more." onRemoved={close} remove={() => api("delete", "/pickups/{id}", { at: { id: before.id } })} />}>
+      <ServerFields value={server} found={before?.server} error={save.error} onChange={setServer} />
+      <Textarea label="Domains whose mail waits there" description="One in each line" required autosize minRows={2} value={wanted} error={fieldError(save.error, "domains")} onChange={(e) => setWanted(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
+      <Group align="flex-start" grow>
+        <NumberInput label="Ask every" suffix=" min" min={1} max={1440} value={every} error={fieldError(save.error, "every")} onChange={setEvery} />
+        <Select label="Only in these times" placeholder="Always" clearable data={(times.data?.items ?? []).map((one) => one.name)} value={during || null} error={fieldError(save.error, "during")} onChange={(value) => setDuring(value ?? "")} />
+      </Group>
+      <Switch label="In use" checked={!disabled} onChange={(e) => setDisabled(!e.currentTarget.checked)} />
+      {before && (
+        <>
+          <Group><Button variant="default" loading={ask.isPending} onClick={() => ask.mutate(before.id)}>Ask now</Button></Group>
+          <ProblemAlert error={ask.error} />
+          {ask.data && <Talk tried={ask.data} good="It sends what waits there" bad="It does not send it" />}
+        </>
+      )}
+    </Editor>
+  );
+}

@@ -1,0 +1,34 @@
+import { PasswordInput, TextInput } from "@mantine/core";
+
+import { Problem } from "../../shared/api/client";
+import { fieldError } from "./accounts";
+
+/** What shows that the owner of the account sits in front of the browser. */
+export interface Proof {
+  password: string;
+  code: string;
+}
+
+export const noProof: Proof = { password: "", code: "" };
+
+/** Whether the password was right and only the code of the second factor is missing. */
+export function wantsCode(error: unknown): boolean {
+  return error instanceof Problem && error.code === "second_factor";
+}
+
+/** The password, and the code where there is a second factor. */
+export function ProofFields(props: { proof: Proof; set: (proof: Proof) => void; withCode: boolean; error: unknown }) {
+  const { proof, set, error } = props;
+  const onlyCode = wantsCode(error);
+  return (
+    <>
+      <PasswordInput label="Your password" description="An open browser is not enough for this" required withAsterisk={false} value={proof.password}
+        onChange={(e) => set({ ...proof, password: e.currentTarget.value })} autoComplete="current-password"
+        error={onlyCode ? undefined : fieldError(error, "password")} />
+      {(props.withCode || onlyCode) && (
+        <TextInput label="Code of your authenticator, or a recovery code" required withAsterisk={false} value={proof.code}
+          onChange={(e) => set({ ...proof, code: e.currentTarget.value })} autoComplete="one-time-code" autoCapitalize="none" spellCheck={false} />
+      )}
+    </>
+  );
+}

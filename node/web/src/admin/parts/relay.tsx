@@ -1,0 +1,106 @@
+import { Alert, Button, Code, Group, NumberInput, PasswordInput, Select, Stack, Text, Textarea, TextInput } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+
+import type { Schemas } from "../../shared/api/client";
+import { fieldError } from "./accounts";
+import { Loaded, ProblemAlert } from "./feedback";
+
+type Relay = Schemas["RelayView"];
+type Input = Schemas["RelayInput"];
+
+const TLS = [
+  { value: "starttls", label: "STARTTLS" },
+  { value: "tls", label: "TLS from the first byte" },
+  { value: "none", label: "None: a server in the same network" },
+];
+
+/** What a server's fields begin with. The password is never shown. */
+export function serverInput(found?: Relay): Input {
+  return { host: found?.host ?? "", port: found?.port || null, tls: (found?.tls ?? "starttls") as Input["tls"], user: found?.user ?? "", password: null, ca: found?.ca ?? "" };
+}
+
+/** A server, and how to sign on there. */
+export function ServerFields(props: { value: Input; found?: Relay; without?: string; readOnly?: boolean; error: unknown; onChange: (value: Input) => void }) {
+  const { value, readOnly, error } = props;
+  const change = (part: Partial<Input>) => props.onChange({ ...value, ...part });
+  const plain = { readOnly, autoCapitalize: "none", spellCheck: false } as const;
+  return (
+    <>
+      <Group align="flex-start" grow preventGrowOverflow={false}>
+        <TextInput {...plain} label="Server" description={props.without && `Empty: ${props.without}`} required={!props.without} value={value.host} error={fieldError(error, "host")}
+          onChange={(e) => change({ host: e.currentTarget.value })} flex="2 1 14rem" />
+        <NumberInput label="Port" description="Empty: the usual one" min={1} max={65535} value={value.port ?? ""} readOnly={readOnly} onChange={(port) => change({ port: port === "" ? null : Number(port) })} flex="1 1 8rem" />
+      </Group>
+      {value.host?.trim() !== "" && (
+        <>
+          <Select label="Protection" data={TLS} value={value.tls} allowDeselect={false} readOnly={readOnly} onChange={(tls) => change({ tls: (tls ?? "starttls") as Input["tls"] })} error={fieldError(error, "tls")} />
+          <Group align="flex-start" grow>
+            <TextInput {...plain} label="Name to sign on with" description="Empty: nobody signs on" value={value.user} onChange={(e) => change({ user: e.currentTarget.value })} autoComplete="off" />
+            {value.user?.trim() !== "" && !readOnly && (
+              <PasswordInput label="Password" description={props.found?.user ? "Empty: as it is" : "Of that name"} value={value.password ?? ""} error={fieldError(error, "password")}
+                onChange={(e) => change({ password: e.currentTarget.value === "" ? null : e.currentTarget.value })} autoComplete="new-password" />
+            )}
+          </Group>
+          <Textarea {...plain} label="Authorities" description="PEM, if the system does not know the one that the server's certificate comes from" value={value.ca} autosize maxRows={6} onChange={(e) => change({ ca: e.currentTarget.value })} />
+        </>
+      )}
+    </>
+  );
+}
+
+/** A server that mail is handed to. */
+export function RelayForm(props: {
+  of: string;
+  load: () => Promise<Relay>;
+  save: (input: Input) => Promise<Relay>;
+  test?: (recipient: string) => Promise<Schemas["RelayTest"]>;
+  readOnly?: boolean;
+  without: string;
+}) {
+  const relay = useQuery({ queryKey: ["relay", props.of], queryFn: props.load });
+  return <Loaded query={relay}>{(found) => <Form key={found.host} {...props} found={found} />}</Loaded>;
+}
+
+function Form(props: Parameters<typeof RelayForm>[0] & { found: Relay }) {
+  const queries = useQueryClient();
+  const { found, readOnly } = props;
+  const [input, setInput] = useState(serverInput(found));
+  const save = useMutation({
+    mutationFn: () => props.save({ ...input, host: input.host?.trim(), user: input.user?.trim() }),
+    onSuccess: (saved) => queries.setQueryData(["relay", props.of], saved),
+  });
+  return (
+    <Stack>
+      <ServerFields value={input} found={found} without={props.without} readOnly={readOnly} error={save.error} onChange={setInput} />
+      <ProblemAlert error={save.error} />
+      {!readOnly && <Group><Button loading={save.isPending} onClick={() => save.mutate()}>Save</Button>{save.isSuccess && <Text size="sm" role="status">Saved</Text>}</Group>}
+      {found.host && props.test && !readOnly && <Test test={props.test} />}
+    </Stack>
+  );
+}
+
+/** What two servers said to each other, and how it ended. */
+export function Talk({ tried, good, bad }: { tried: Schemas["RelayTest"]; good: string; bad: string }) {
+  return (
+    <>
+      <Alert variant="light" color={tried.problem ? "red" : "green"} title={tried.problem ? bad : good}>{tried.problem}</Alert>
+      <Code block className="wrap" aria-label="What both sides said">{tried.talk.join("\n")}</Code>
+    </>
+  );
+}
+
+function Test({ test }: { test: (recipient: string) => Promise<Schemas["RelayTest"]> }) {
+  const [recipient, setRecipient] = useState("");
+  const tried = useMutation({ mutationFn: () => test(recipient.trim()) });
+  return (
+    <Stack gap="xs">
+      <Group align="flex-end">
+        <TextInput label="Try it with an address outside" description="It gets no mail" type="email" value={recipient} onChange={(e) => setRecipient(e.currentTarget.value)} flex="1 1 14rem" maw={360} />
+        <Button variant="default" loading={tried.isPending} disabled={recipient.trim() === ""} onClick={() => tried.mutate()}>Try</Button>
+      </Group>
+      <ProblemAlert error={tried.error} />
+      {tried.data && <Talk tried={tried.data} good="It takes mail" bad="It takes no mail" />}
+    </Stack>
+  );
+}

@@ -1,0 +1,30 @@
+import { Button, Group, Stack, Text, Textarea } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+
+import type { Schemas } from "../../shared/api/client";
+import { fieldError } from "./accounts";
+import { Loaded, ProblemAlert } from "./feedback";
+
+type Script = Schemas["ScriptText"];
+
+/** A script that sorts mail before the rules of users do. */
+export function ScriptForm(props: { of: string; label: string; readOnly: boolean; load: () => Promise<Script>; save: (script: Script) => Promise<Script> }) {
+  const script = useQuery({ queryKey: ["script", props.of], queryFn: props.load });
+  return <Loaded query={script}>{(found) => <Form {...props} found={found} />}</Loaded>;
+}
+
+function Form(props: Parameters<typeof ScriptForm>[0] & { found: Script }) {
+  const queries = useQueryClient();
+  const [text, setText] = useState(props.found.text);
+  const save = useMutation({ mutationFn: () => props.save({ text }), onSuccess: (saved) => queries.setQueryData(["script", props.of], saved) });
+  const isField = fieldError(save.error, "text");
+  return (
+    <Stack gap="xs">
+      <Textarea label={props.label} description="Sieve. It runs before the users' own rules." autosize minRows={2} maxRows={20} value={text} readOnly={props.readOnly} error={isField} className="script"
+        onChange={(e) => setText(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
+      {!isField && <ProblemAlert error={save.error} />}
+      {!props.readOnly && <Group><Button variant="default" loading={save.isPending} onClick={() => save.mutate()}>Save the script</Button>{save.isSuccess && <Text size="sm" role="status">Saved</Text>}</Group>}
+    </Stack>
+  );
+}

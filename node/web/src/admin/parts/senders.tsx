@@ -1,0 +1,44 @@
+import { Button, Group, Paper, SimpleGrid, Stack, Text, Textarea, Title } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+
+import type { Schemas } from "../../shared/api/client";
+import { lines } from "../format";
+import { Loaded, ProblemAlert } from "./feedback";
+
+type Lists = Schemas["SenderList"];
+
+/** Whose mail is always or never wanted: of all, of a domain, or one's own. */
+export function Senders(props: { of: string; load: () => Promise<Lists>; save: (lists: Lists) => Promise<Lists>; readOnly?: boolean; text: string }) {
+  const lists = useQuery({ queryKey: ["senders", props.of], queryFn: props.load });
+  return (
+    <Paper withBorder p="md">
+      <Stack gap="xs">
+        <Title order={2} size="h4">Senders</Title>
+        <Text size="sm">{props.text}</Text>
+        <Loaded query={lists}>{(found) => <SendersForm {...props} found={found} />}</Loaded>
+      </Stack>
+    </Paper>
+  );
+}
+
+function SendersForm(props: { of: string; save: (lists: Lists) => Promise<Lists>; found: Lists; readOnly?: boolean }) {
+  const queries = useQueryClient();
+  const [allow, setAllow] = useState((props.found.allow ?? []).join("\n"));
+  const [block, setBlock] = useState((props.found.block ?? []).join("\n"));
+  const save = useMutation({
+    mutationFn: () => props.save({ allow: lines(allow), block: lines(block) }),
+    onSuccess: (saved) => queries.setQueryData(["senders", props.of], saved),
+  });
+  const field = { autosize: true, minRows: 3, maxRows: 12, readOnly: props.readOnly, autoCapitalize: "none", spellCheck: false } as const;
+  return (
+    <Stack>
+      <SimpleGrid cols={{ base: 1, sm: 2 }}>
+        <Textarea {...field} label="Always wanted" description="Addresses, domains, networks or @groups of them, one in each line. It must be proven that mail comes from there." value={allow} onChange={(e) => setAllow(e.currentTarget.value)} />
+        <Textarea {...field} label="Never wanted" description="Addresses, domains, networks or @groups of them, one in each line" value={block} onChange={(e) => setBlock(e.currentTarget.value)} />
+      </SimpleGrid>
+      <ProblemAlert error={save.error} />
+      {!props.readOnly && <Group><Button loading={save.isPending} onClick={() => save.mutate()}>Save</Button>{save.isSuccess && <Text size="sm" role="status">Saved</Text>}</Group>}
+    </Stack>
+  );
+}

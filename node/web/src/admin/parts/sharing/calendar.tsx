@@ -1,0 +1,100 @@
+import { Alert, Button, Checkbox, Code, CopyButton, FileButton, Group, Stack, Text, TextInput } from "@mantine/core";
+import { useRef, useState } from "react";
+
+import { request, type Schemas } from "../../../shared/api/client";
+import { fieldError } from "../accounts";
+import { Editor } from "../editor";
+import { ProblemAlert } from "../feedback";
+import { RemoveButton } from "../remove";
+import { type Home, useChange } from "./home";
+import { Shares } from "./shares";
+
+type Calendar = Schemas["CalendarView"];
+
+/** One calendar or address book: its name, its address, who sees it, and whole files. */
+export function CalendarEditor({ home, calendar, close }: { home: Home; calendar: Calendar; close: () => void }) {
+  const [name, setName] = useState(calendar.name);
+  const path = `${home}/calendars/${calendar.id}`;
+  const save = useChange(() => request("put", path, { name } satisfies Schemas["CalendarName"]), close);
+  const events = calendar.kind === "calendar";
+  return (
+    <Editor title={calendar.name} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
+      extra={<RemoveButton what={calendar.name} consequence="All that is in it goes with it, for everybody who sees it." onRemoved={close}
+        remove={() => request("delete", path)} />}>
+      <TextInput label="Name" required value={name} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")} />
+      {home === "/session" && <Address address={calendar.address} />}
+      <Shares home={home} folder={calendar.id} shares={calendar.shares} events={events} />
+      {events && <Publication path={`${path}/publication`} known={calendar.publication} />}
+      <Files path={path} calendar={calendar} />
+    </Editor>
+  );
+}
+
+/** Where programs find it. */
+export function Address({ address, title = "Address for programs" }: { address: string; title?: string }) {
+  return (
+    <Stack gap="xs">
+      <Text fw={600} size="sm">{title}</Text>
+      <Code block className="pre" aria-label={title}>{address}</Code>
+      <Group>
+        <CopyButton value={address}>
+          {({ copied, copy }) => <Button size="xs" variant="default" onClick={copy} aria-live="polite">{copied ? "Copied" : "Copy"}</Button>}
+        </CopyButton>
+      </Group>
+    </Stack>
+  );
+}
+
+/** An address at which people outside read a calendar. Administrators are told it only when they ask, which the audit log says. */
+function Publication({ path, known }: { path: string; known?: Schemas["PublicationView"] | null }) {
+  const publish = useChange((busy_only: boolean) => request<Schemas["PublicationView"]>("put", path, { busy_only } satisfies Schemas["PublicationInput"]));
+  const withdraw = useChange(() => request("delete", path), () => publish.reset());
+  const address = known && (known.address ?? publish.data?.address);
+  return (
+    <Stack gap="xs">
+      {address ? <Address title="Published at" address={address} /> : <Text fw={600} size="sm">For people outside</Text>}
+      <Text size="sm">Whoever has the address of a published calendar reads it without signing on.</Text>
+      <Group>
+        {!address && <Button variant="default" loading={publish.isPending} onClick={() => publish.mutate(known?.busy_only ?? true)}>{known ? "Show the address" : "Publish"}</Button>}
+        {known && <Checkbox label="Only busy times" checked={known.busy_only} onChange={(e) => publish.mutate(e.currentTarget.checked)} />}
+        {known && <Button variant="subtle" color="red" loading={withdraw.isPending} onClick={() => withdraw.mutate()}>Take the address back</Button>}
+      </Group>
+      <ProblemAlert error={publish.error ?? withdraw.error} />
+    </Stack>
+  );
+}
+
+/** Takes files in, and gives it out as one. */
+function Files({ path, calendar }: { path: string; calendar: Calendar }) {
+  // the same file may come twice
+  const again = useRef<() => void>(null);
+  const ending = calendar.kind === "contacts" ? ".vcf" : ".ics";
+  const take = useChange((file: File) => request<Schemas["CalendarImport"]>("post", `${path}/import`, file));
+  return (
+    <Stack gap="xs">
+      <Text fw={600} size="sm">As a file</Text>
+      <Text size="sm">What a file ({ending}) has is added. Nobody is invited, and what is here already is replaced only by a newer version.</Text>
+      <Group>
+        <FileButton resetRef={again} onChange={(file) => { if (file) take.mutate(file); again.current?.(); }} accept={ending} inputProps={{ "aria-label": "File to import" }}>
+          {(button) => <Button {...button} variant="default" loading={take.isPending}>Import a file</Button>}
+        </FileButton>
+        <Button component="a" href={`/api/v1${path}/export`} variant="default">Export</Button>
+      </Group>
+      <ProblemAlert error={take.error} />
+      {take.data && <Taken found={take.data} />}
+    </Stack>
+  );
+}
+
+/** What became of a file. */
+function Taken({ found }: { found: Schemas["CalendarImport"] }) {
+  const whole = found.refused === 0 && found.left === 0;
+  return (
+    <Alert color={whole ? "green" : "yellow"} variant="light" role="status"
+      title={`${found.new} new, ${found.changed} changed, ${found.same} stayed as they were, ${found.refused} not taken`}>
+      {found.left > 0 && <Text size="sm">There was no time for {found.left} more: import the file again, and it goes on from there.</Text>}
+      {found.reasons.map((one, index) => <Text key={index} size="sm" className="wrap">{one.what || "Without a name"}: {one.why}</Text>)}
+      {found.refused > found.reasons.length && <Text size="sm">…</Text>}
+    </Alert>
+  );
+}

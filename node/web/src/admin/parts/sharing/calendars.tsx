@@ -1,0 +1,101 @@
+import { Button, Checkbox, Group, Paper, Select, Stack, Text, TextInput, Title } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { type ReactNode, useState } from "react";
+
+import { api, request, type Schemas } from "../../../shared/api/client";
+import { fieldError } from "../accounts";
+import { Editor } from "../editor";
+import { Loaded, ProblemAlert } from "../feedback";
+import { Listing } from "../listing";
+import { Address, CalendarEditor } from "./calendar";
+import { type Home, OWN, sharedWith, useChange } from "./home";
+import { MAY } from "./shares";
+
+type Kind = Schemas["CalendarKind"];
+
+const KINDS: Record<Kind, string> = { calendar: "Calendar", tasks: "Tasks", notes: "Notes", contacts: "Contacts" };
+
+/** Calendars and address books: own ones, and those of others. */
+export function Calendars({ home, actions }: { home: Home; actions?: ReactNode }) {
+  const calendars = useQuery({ queryKey: ["calendars", home], queryFn: () => request<Schemas["CalendarList"]>("get", `${home}/calendars`) });
+  const [opened, setOpened] = useState<string | null>(null);
+  const [adding, setAdding] = useState(false);
+  return (
+    <Paper withBorder p="md">
+      <Stack>
+        <Group justify="space-between">
+          <Title order={2} size="h4">Calendars and contacts</Title>
+          <Group>
+            {actions}
+            <Button variant="default" onClick={() => setAdding(true)}>Add</Button>
+          </Group>
+        </Group>
+        <Text size="sm">Open one to share or publish it, to import or export it{home === OWN && ", or for its address, which other programs ask for"}.</Text>
+        <Loaded query={calendars}>
+          {(found) => {
+            const open = found.items.find((one) => one.id === opened);
+            return (
+              <Stack>
+                {found.items.length > 0 && <Listing label={home === OWN ? "Your calendars and address books" : "Calendars and address books"} rows={found.items} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
+                  columns={[
+                    { title: "Name", cell: (one) => one.name },
+                    { title: "What", cell: (one) => KINDS[one.kind] },
+                    { title: "Entries", cell: (one) => one.objects },
+                    { title: "Shared with", cell: (one) => sharedWith(one.shares) },
+                  ]} />}
+                {home === OWN && found.others.length > 0 && <Others calendars={found.others} />}
+                {home === OWN && found.silent.length > 0 && (
+                  <Text size="sm" c="dimmed">What {found.silent.map((one) => one.name).join(", ")} shares with you cannot be shown at the moment.</Text>
+                )}
+                {open && <CalendarEditor home={home} calendar={open} close={() => setOpened(null)} />}
+              </Stack>
+            );
+          }}
+        </Loaded>
+        {adding && <NewCalendar home={home} close={() => setAdding(false)} />}
+      </Stack>
+    </Paper>
+  );
+}
+
+/** What others share. */
+function Others({ calendars }: { calendars: Schemas["OthersCalendarView"][] }) {
+  const [opened, setOpened] = useState<Schemas["OthersCalendarView"] | null>(null);
+  const show = useChange(({ one, subscribed }: { one: Schemas["OthersCalendarView"]; subscribed: boolean }) =>
+    api("put", "/session/subscriptions/{owner}/{folder}", { at: { owner: one.owner.id, folder: one.id }, body: { subscribed } }));
+  return (
+    <>
+      <Title order={3} size="h5">Of others</Title>
+      <Listing label="Calendars and address books of others" rows={calendars} rowKey={(one) => `${one.owner.id} ${one.id}`} onOpen={setOpened}
+        columns={[
+          { title: "Name", cell: (one) => one.name },
+          { title: "Whose", cell: (one) => one.owner.name },
+          { title: "What", cell: (one) => KINDS[one.kind] },
+          { title: "You", cell: (one) => MAY[one.access].you },
+          { title: "In your programs", cell: (one) => (
+            <Checkbox aria-label={`Show ${one.name} of ${one.owner.name} in your programs`} checked={one.subscribed}
+              onChange={(e) => show.mutate({ one, subscribed: e.currentTarget.checked })} />
+          ) },
+        ]} />
+      <ProblemAlert error={show.error} />
+      {opened && (
+        <Editor title={`${opened.name} (${opened.owner.name})`} opened onClose={() => setOpened(null)}>
+          <Address address={opened.address} />
+        </Editor>
+      )}
+    </>
+  );
+}
+
+function NewCalendar({ home, close }: { home: Home; close: () => void }) {
+  const [name, setName] = useState("");
+  const [kind, setKind] = useState<Kind>("calendar");
+  const make = useChange(() => request("post", `${home}/calendars`, { name, kind } satisfies Schemas["CalendarInput"]), close);
+  return (
+    <Editor title="Add a calendar or an address book" opened onClose={close} busy={make.isPending} error={make.error} save="Add" onSave={() => make.mutate()}>
+      <TextInput label="Name" required value={name} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(make.error, "name")} data-autofocus />
+      <Select label="For" allowDeselect={false} value={kind} data={Object.entries(KINDS).map(([value, label]) => ({ value, label }))}
+        onChange={(value) => setKind((value ?? "calendar") as Kind)} />
+    </Editor>
+  );
+}

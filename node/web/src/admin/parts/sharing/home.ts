@@ -1,0 +1,28 @@
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+
+import { request, type Schemas } from "../../../shared/api/client";
+
+/** Whose folders: the own ones, or, for an administrator, those of a user. Both have the same operations below this path. */
+export type Home = "/session" | `/users/${string}`;
+
+export const OWN: Home = "/session";
+
+export function useMailFolders(home: Home) {
+  return useQuery({ queryKey: ["mail-folders", home], queryFn: () => request<Schemas["MailFolderList"]>("get", `${home}/folders`) });
+}
+
+/** A change after which everything is read anew. */
+export function useChange<T = void, A = unknown>(change: (value: T) => Promise<A>, done?: () => void) {
+  const queries = useQueryClient();
+  return useMutation({
+    mutationFn: change,
+    onSuccess: async () => {
+      done?.();
+      await queries.invalidateQueries();
+    },
+  });
+}
+
+export function sharedWith(shares: Schemas["ShareView"][]): string {
+  return shares.map((share) => share.who.name).join(", ") || "—";
+}

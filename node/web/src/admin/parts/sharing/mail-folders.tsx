@@ -1,0 +1,74 @@
+import { Button, Group, Paper, Stack, Text, TextInput, Title } from "@mantine/core";
+import { useState } from "react";
+
+import { request, type Schemas } from "../../../shared/api/client";
+import { fieldError } from "../accounts";
+import { Editor } from "../editor";
+import { Loaded } from "../feedback";
+import { Listing } from "../listing";
+import { RemoveButton } from "../remove";
+import { type Home, sharedWith, useChange, useMailFolders } from "./home";
+import { Deputies, Shares } from "./shares";
+
+type Folder = Schemas["MailFolderView"];
+
+/** Folders of mail with who sees them, and who has rights to the whole mailbox. Only public ones are made and removed here. */
+export function MailFolders({ home, kind }: { home: Home; kind: "person" | "shared" | "public" }) {
+  const folders = useMailFolders(home);
+  const [opened, setOpened] = useState<string | null>(null);
+  const [adding, setAdding] = useState(false);
+  const close = () => setOpened(null);
+  return (
+    <Loaded query={folders}>
+      {(found) => {
+        const open = found.items.find((one) => one.id === opened);
+        return (
+          <Stack gap="lg">
+            {kind !== "public" && <Paper withBorder p="md"><Deputies home={home} deputies={found.deputies} members={kind === "shared"} /></Paper>}
+            <Paper withBorder p="md">
+              <Stack>
+                <Group justify="space-between">
+                  <Title order={2} size="h4">Folders of mail</Title>
+                  {kind === "public" && <Button variant="default" onClick={() => setAdding(true)}>Add a folder</Button>}
+                </Group>
+                <Text size="sm">Mail programs show them below “{kind === "public" ? "Public" : "Shared"}”. A new folder is shared like the one above it.</Text>
+                {found.items.length > 0 && (
+                  <Listing label="Folders of mail" rows={found.items} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
+                    columns={[
+                      { title: "Name", cell: (one) => one.name },
+                      { title: "Messages", cell: (one) => one.messages },
+                      { title: "Shared with", cell: (one) => sharedWith(one.shares) },
+                    ]} />
+                )}
+              </Stack>
+            </Paper>
+            <Paper withBorder p="md">
+              <Shares home={home} folder="0" shares={found.all} events title="Who sees all folders, calendars and address books" />
+            </Paper>
+            {adding && <PublicFolder home={home} close={() => setAdding(false)} />}
+            {open && kind === "public" && <PublicFolder home={home} folder={open} close={close} />}
+            {open && kind !== "public" && (
+              <Editor title={open.name} opened keep onClose={close}><Shares home={home} folder={open.id} shares={open.shares} events={false} /></Editor>
+            )}
+          </Stack>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+function PublicFolder({ home, folder, close }: { home: Home; folder?: Folder; close: () => void }) {
+  const [name, setName] = useState(folder?.name ?? "");
+  const path = folder ? `${home}/folders/${folder.id}` : `${home}/folders`;
+  const save = useChange(() => request(folder ? "put" : "post", path, { name } satisfies Schemas["MailFolderName"]), close);
+  return (
+    <Editor title={folder?.name ?? "Add a folder of mail"} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
+      extra={folder && (
+        <RemoveButton what={folder.name} consequence="All messages in it go with it, for everybody." onRemoved={close} remove={() => request("delete", path)} />
+      )}>
+      <TextInput label="Name" description="Levels are separated by /" required value={name} onChange={(e) => setName(e.currentTarget.value)}
+        error={fieldError(save.error, "name")} data-autofocus />
+      {folder && <Shares home={home} folder={folder.id} shares={folder.shares} events={false} title="Who sees it" />}
+    </Editor>
+  );
+}

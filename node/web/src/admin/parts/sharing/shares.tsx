@@ -1,0 +1,107 @@
+import { Button, Group, Paper, Select, Stack, Text, TextInput } from "@mantine/core";
+import { type ReactNode, useState } from "react";
+
+import { request, type Schemas } from "../../../shared/api/client";
+import { ProblemAlert } from "../feedback";
+import { type Home, useChange } from "./home";
+
+type Level = Schemas["AccessLevel"];
+
+/** What somebody may do, in words. */
+export const MAY: Record<Level, { they: string; you: string }> = {
+  busy: { they: "sees busy times", you: "see busy times" },
+  read: { they: "sees it", you: "see it" },
+  write: { they: "changes it", you: "change it" },
+  own: { they: "manages it", you: "manage it" },
+};
+
+/** One of those who have a right, with what can be done about that. */
+function Holder({ who, children }: { who: Schemas["ColleagueView"]; children: ReactNode }) {
+  return (
+    <Paper withBorder p="xs" role="listitem">
+      <Group justify="space-between">
+        <div><Text size="sm" className="wrap">{who.name}</Text><Text size="xs" c="dimmed" className="wrap">{who.mail}</Text></div>
+        <Group>{children}</Group>
+      </Group>
+    </Paper>
+  );
+}
+
+/** The field for a name. Enter gives the right, and does not save the dialog around it. */
+function Who(props: { label: string; description: string; value: string; set: (who: string) => void; give: () => void }) {
+  return (
+    <TextInput flex={1} miw={200} label={props.label} description={props.description} value={props.value} autoCapitalize="none" spellCheck={false}
+      onChange={(e) => props.set(e.currentTarget.value)}
+      onKeyDown={(e) => {
+        if (e.key !== "Enter") return;
+        e.preventDefault();
+        props.give();
+      }} />
+  );
+}
+
+/** Who else sees a folder of any kind; the folder 0 is all of them. */
+export function Shares(props: { home: Home; folder: string; shares: Schemas["ShareView"][]; events: boolean; title?: string }) {
+  const [who, setWho] = useState("");
+  const [level, setLevel] = useState<Level>("read");
+  const path = `${props.home}/folders/${props.folder}/shares`;
+  const share = useChange((body: Schemas["ShareInput"]) => request("post", path, body), () => setWho(""));
+  const stop = useChange((id: string) => request("delete", `${path}/${id}`));
+  const levels = Object.entries(MAY).filter(([value]) => props.events || value !== "busy").map(([value, { they }]) => ({ value, label: they }));
+  const title = props.title ?? "Who else sees it";
+  const give = () => share.mutate({ who, access: level });
+  return (
+    <Stack gap="xs">
+      <Text fw={600} size="sm">{title}</Text>
+      {props.shares.length === 0 && <Text size="sm" c="dimmed">Nobody.</Text>}
+      <Stack gap="xs" role="list" aria-label={title}>
+        {props.shares.map(({ who: one, access }) => (
+          <Holder key={one.id} who={one}>
+            <Select w={170} aria-label={`What ${one.name} may do`} allowDeselect={false} data={levels} value={access} disabled={share.isPending}
+              onChange={(value) => value && share.mutate({ who: one.id, access: value as Level })} />
+            <Button variant="subtle" color="red" loading={stop.isPending && stop.variables === one.id} onClick={() => stop.mutate(one.id)}
+              aria-label={`Stop sharing with ${one.name}`}>Stop</Button>
+          </Holder>
+        ))}
+      </Stack>
+      <Group align="flex-end">
+        <Who label="Share it with" description="Address or name of a colleague or a group; @domain for all" value={who} set={setWho} give={give} />
+        <Select w={170} label="Who then" allowDeselect={false} data={levels} value={level} onChange={(value) => value && setLevel(value as Level)} />
+        <Button variant="default" disabled={who.trim() === ""} loading={share.isPending} onClick={give}>Share</Button>
+      </Group>
+      <Text size="xs" c="dimmed">Who manages it also shares and renames it.{props.events && " Of private events they all know only the times."}</Text>
+      <ProblemAlert error={share.error ?? stop.error} />
+    </Stack>
+  );
+}
+
+/** Who acts in the owner's name; of a shared mailbox, its members. */
+export function Deputies({ home, deputies, members }: { home: Home; deputies: Schemas["ColleagueView"][]; members?: boolean }) {
+  const [who, setWho] = useState("");
+  const name = useChange(() => request("post", `${home}/deputies`, { who } satisfies Schemas["DeputyInput"]), () => setWho(""));
+  const dismiss = useChange((id: string) => request("delete", `${home}/deputies/${id}`));
+  const title = members ? "Members" : "Deputies";
+  return (
+    <Stack gap="xs">
+      <Text fw={600} size="sm">{title}</Text>
+      <Text size="sm">
+        {members
+          ? "They have all its folders among their own, and send as it. The folder “Who did what” tells them of each other."
+          : "They send mail from this address, named as its senders, and invite and answer in the calendars that they may change. They see only what is shared with them."}
+      </Text>
+      <Stack gap="xs" role="list" aria-label={title}>
+        {deputies.map((one) => (
+          <Holder key={one.id} who={one}>
+            <Button variant="subtle" color="red" loading={dismiss.isPending && dismiss.variables === one.id} onClick={() => dismiss.mutate(one.id)}
+              aria-label={`Take ${one.name} out of the ${title.toLowerCase()}`}>Take out</Button>
+          </Holder>
+        ))}
+      </Stack>
+      <Group align="flex-end">
+        <Who label={members ? "New member" : "New deputy"} description="Address or name of a colleague or a group" value={who} set={setWho} give={() => name.mutate()} />
+        <Button variant="default" disabled={who.trim() === ""} loading={name.isPending} onClick={() => name.mutate()}>{members ? "Add the member" : "Add the deputy"}</Button>
+      </Group>
+      <ProblemAlert error={name.error ?? dismiss.error} />
+    </Stack>
+  );
+}

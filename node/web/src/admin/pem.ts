@@ -1,0 +1,13 @@
+import { Problem } from "../shared/api/client";
+
+/** The certificates in a file, as PEM. Keys that stand beside them stay on this computer; Windows saves certificates in DER. */
+export async function certificates(file: File): Promise<string> {
+  const bytes = new Uint8Array(await file.arrayBuffer());
+  const blocks = new TextDecoder().decode(bytes).match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
+  if (blocks) return `${blocks.join("\n")}\n`;
+  if (new TextDecoder().decode(bytes).includes("-----BEGIN")) {
+    throw new Problem(0, "certificate", "There is no certificate in this file.", "Choose the certificate, not its key.");
+  }
+  const text = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
+  return `-----BEGIN CERTIFICATE-----\n${text.match(/.{1,64}/g)?.join("\n") ?? ""}\n-----END CERTIFICATE-----\n`;
+}
