@@ -20,7 +20,8 @@
 /// 8. Directories as they really are: an address belongs to whom the directory gives it, and what it says beside the accounts.
 /// 9. Mail is judged: a message goes into another folder than INBOX, and what was learnt of spam.
 /// 10. Events, tasks, notes and contacts.
-pub const LEVEL: u32 = 10;
+/// 11. Messages with ids and threads that last, uploads, mail that is held back, and what the pages for mail keep.
+pub const LEVEL: u32 = 11;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;

@@ -61,6 +61,12 @@ pub enum Space {
     Booking,
     /// A calendar that is read without a sign-on: [`crate::Publication`]. Key: owner, then the folder's number (8 bytes). Level 10.
     Publication,
+    /// A name, an address and a signature that somebody writes with (RFC 8621 §6). Key: account, then its own id. Level 11.
+    Identity,
+    /// How somebody wants the pages for mail. Key: account. Level 11.
+    Preferences,
+    /// What the pages for mail look like, and what users may do there. Key: domain, or nought for all others. Level 11.
+    Appearance,
 }
 
 impl Space {
@@ -92,6 +98,9 @@ impl Space {
         Self::Subscription,
         Self::Booking,
         Self::Publication,
+        Self::Identity,
+        Self::Preferences,
+        Self::Appearance,
     ];
 
     /// How it is called in the database and in the audit log.
@@ -123,6 +132,9 @@ impl Space {
             Self::Subscription => "subscription",
             Self::Booking => "rule for booking",
             Self::Publication => "published calendar",
+            Self::Identity => "signature",
+            Self::Preferences => "preference",
+            Self::Appearance => "look of the pages",
         }
     }
 
@@ -147,6 +159,7 @@ impl Space {
             | Self::Subscription
             | Self::Booking
             | Self::Publication => crate::Share::LEVEL,
+            Self::Identity | Self::Preferences | Self::Appearance => 11,
             _ => 4,
         }
     }
@@ -176,6 +189,8 @@ impl Space {
                 | Self::Subscription
                 | Self::Booking
                 | Self::Publication
+                | Self::Identity
+                | Self::Preferences
         )
     }
 

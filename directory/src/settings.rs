@@ -440,6 +440,12 @@ settings! {
     TOTP_APP_PASSWORDS_ONLY = "auth.totp.app_passwords_only", SettingType::Bool, "true", since 5;
     /// Seconds after which a web sign-on ends.
     WEB_SESSION = "http.session_seconds", integer(300, 2_592_000), "43200";
+    /// Seconds without a key or a click after which a web sign-on ends; 0 is never.
+    WEB_IDLE = "http.idle_seconds", integer(0, 2_592_000), "0", since 11;
+    /// A web sign-on holds only in the network where it was made (IPv4 /24, IPv6 /56). Phones change theirs often.
+    WEB_SAME_NETWORK = "http.same_network", SettingType::Bool, "false", since 11;
+    /// Pictures that mail names at other servers are fetched by the nodes, for whoever asks to see them. Otherwise they are never shown.
+    WEB_REMOTE_PICTURES = "http.remote_pictures", SettingType::Bool, "true", since 11;
     /// Most entries that one address book search returns.
     LDAP_SIZE_LIMIT = "ldap.size_limit", integer(10, 1_000_000), "5000";
     /// Longest time of one address book search, in seconds.

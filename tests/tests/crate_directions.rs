@@ -20,6 +20,7 @@ const RUNGS: &[&[&str]] = &[
         "posthouse-http",
         "posthouse-addressbook",
         "posthouse-dav",
+        "posthouse-jmap",
     ],
     &["posthouse-auth", "posthouse-filter", "posthouse-groupware"],
     &["posthouse-store", "posthouse-sources", "posthouse-netlogon"],

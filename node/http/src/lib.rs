@@ -23,6 +23,7 @@ mod stall_limit;
 mod sts;
 mod token;
 mod validate;
+mod webmail;
 
 pub use access::{Caller, Need};
 #[doc(hidden)]
@@ -51,6 +52,7 @@ pub use programs::beside;
 pub use redirect::redirect_to_https;
 pub use serve::{ConnectionLimits, ServeOptions, serve};
 pub use token::LocalToken;
+pub use webmail::with_jmap;
 
 use std::sync::Arc;
 

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use axum::{
     Router,
     extract::{Request, State},
-    http::{StatusCode, Uri, header},
+    http::{HeaderMap, StatusCode, Uri, header},
     middleware::{Next, from_fn, from_fn_with_state},
     response::{IntoResponse, Response},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_auth::{Identity, Service, Step};
+use posthouse_auth::{Identity, Origin, Service, Step};
 use posthouse_directory::key;
 use tower::ServiceExt;
 use tower_http::{compression::CompressionLayer, timeout::RequestBodyTimeoutLayer};
@@ -19,9 +19,11 @@ use zeroize::Zeroizing;
 use crate::{Context, Peer, headers};
 
 /// Longest silence within a request body: phones send photos over bad lines.
-const BODY_SILENCE: std::time::Duration = std::time::Duration::from_secs(60);
+pub(crate) const BODY_SILENCE: std::time::Duration = std::time::Duration::from_secs(60);
 /// Where programs are sent that ask at the top.
 const TOP: &str = "/dav/";
+/// How a program is asked for name and password.
+pub(crate) const ASK: &str = "Basic realm=\"Posthouse\", charset=\"UTF-8\"";
 
 /// Pages with the answers of programs' protocols beside them. Each request to `programs` carries the [`Identity`] of whoever signed on for it
 /// by name and password (Basic); without one it carries none.
@@ -52,22 +54,22 @@ async fn identify(
     mut request: Request,
     next: Next,
 ) -> Response {
-    let authorization = request.headers().get(header::AUTHORIZATION);
-    let basic = authorization.and_then(|value| {
-        let (scheme, token) = value.to_str().ok()?.split_once(' ')?;
-        scheme.eq_ignore_ascii_case("basic").then(|| token.trim().to_owned())
-    });
-    if let Some(token) = basic {
+    if let Some(token) = basic(request.headers()) {
         let peer = request.extensions().get::<Peer>().cloned().unwrap_or_else(Peer::unknown);
-        let Some(identity) = sign_on(&context, &peer, &token).await else {
-            let ask = "Basic realm=\"Posthouse\", charset=\"UTF-8\"";
-            return (StatusCode::UNAUTHORIZED, [(header::WWW_AUTHENTICATE, ask)]).into_response();
+        let Some(identity) = sign_on(&context, peer.origin_for(Service::Dav), &token).await else {
+            return (StatusCode::UNAUTHORIZED, [(header::WWW_AUTHENTICATE, ASK)]).into_response();
         };
         let limit = context.directory.integer(key::SESSIONS_PER_ADDRESS);
         peer.signed_on(identity.account.id, limit);
         request.extensions_mut().insert(identity);
     }
     next.run(request).await
+}
+
+/// Name and password as they came, if any did.
+pub(crate) fn basic(headers: &HeaderMap) -> Option<String> {
+    let (scheme, token) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("basic").then(|| token.trim().to_owned())
 }
 
 /// Iphones write the `@` of a name as `%40`.
@@ -84,8 +86,7 @@ fn message(token: &str) -> Zeroizing<Vec<u8>> {
     }
 }
 
-async fn sign_on(context: &Context, peer: &Peer, token: &str) -> Option<Identity> {
-    let origin = peer.origin_for(Service::Dav);
+pub(crate) async fn sign_on(context: &Context, origin: Origin, token: &str) -> Option<Identity> {
     let mut exchange = context.auth.start("Basic", origin).ok()?;
     match exchange.step(&message(token)).await {
         Step::Done { identity, .. } => Some(identity),

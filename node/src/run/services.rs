@@ -350,6 +350,14 @@ impl Starter {
             host: host.clone(),
             zones: zones(),
         };
+        let jmap = posthouse_jmap::Context {
+            directory: directory.clone(),
+            stores: stores.clone(),
+            env: env.clone(),
+            host: host.clone(),
+            zones: zones(),
+            shared: posthouse_jmap::Shared::default(),
+        };
         let http = posthouse_http::Context {
             directory,
             auth,
@@ -375,6 +383,9 @@ impl Starter {
             silent: Arc::new(move || silent.told()),
         };
         let http = Arc::new(http);
+        let pages = posthouse_http::router(http.clone());
+        let pages =
+            posthouse_http::with_jmap(pages, posthouse_jmap::router(Arc::new(jmap)), http.clone());
         let starter = Self {
             smtp,
             sender: Arc::new(sender),
@@ -382,11 +393,7 @@ impl Starter {
             pop3,
             ldap: Arc::new(ldap),
             sieve: Arc::new(sieve),
-            http: posthouse_http::beside(
-                posthouse_http::router(http.clone()),
-                posthouse_dav::router(Arc::new(dav)),
-                http,
-            ),
+            http: posthouse_http::beside(pages, posthouse_dav::router(Arc::new(dav)), http),
             http_gate: Gate::new(),
             parts: parts.clone(),
             host,

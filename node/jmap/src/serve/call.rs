@@ -1,0 +1,74 @@
+//! One call of a method, and how it asks the store.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use posthouse_store::{Refusal, StoreError};
+use serde_json::Value;
+
+use super::{Account, Context, Viewer};
+use crate::codec::{MethodError, Object, SetError};
+
+/// The arguments of a method's answer.
+pub(crate) type Answer = Result<Value, MethodError>;
+
+pub(crate) struct Call {
+    pub(crate) context: Arc<Context>,
+    pub(crate) viewer: Viewer,
+    /// The one that `accountId` names.
+    pub(crate) account: Account,
+    /// Ids of records that were made in this request, by the client's names for them. What an answer lists as `created` is added after the
+    /// call; a method whose records name each other adds them itself.
+    pub(crate) created: BTreeMap<String, String>,
+    /// Methods that are run next, and answered under the same id (RFC 8620 §5.4, 8621 §7.5).
+    pub(crate) then: Vec<(&'static str, Object)>,
+}
+
+impl Call {
+    /// The id that is meant: `#name` stands for a record that was made in this request.
+    pub(crate) fn id<'a>(&'a self, id: &'a str) -> &'a str {
+        id.strip_prefix('#').and_then(|name| self.created.get(name)).map_or(id, String::as_str)
+    }
+}
+
+impl From<StoreError> for MethodError {
+    fn from(error: StoreError) -> Self {
+        tracing::warn!(target: "warning", %error, "a JMAP method has no answer from the store");
+        match error {
+            StoreError::Damaged(_) => Self::new("serverFail", "stored data is damaged"),
+            StoreError::Storage(_) => Self::new("serverFail", "the disk is full or has failed"),
+            _ => Self::new("serverUnavailable", "the mailbox cannot be reached at the moment"),
+        }
+    }
+}
+
+impl From<Refusal> for MethodError {
+    fn from(refusal: Refusal) -> Self {
+        let kind = match &refusal {
+            Refusal::Forgotten => "cannotCalculateChanges",
+            Refusal::Changed => "stateMismatch",
+            // that of a new user is made in a moment
+            Refusal::NoSuchMailbox(_) => "serverUnavailable",
+            other if other.is_passing() || other.is_unfinished() => "serverUnavailable",
+            Refusal::Limit(_) => "requestTooLarge",
+            _ => "serverFail",
+        };
+        Self::new(kind, refusal.to_string())
+    }
+}
+
+impl From<StoreError> for SetError {
+    fn from(error: StoreError) -> Self {
+        MethodError::from(error).into()
+    }
+}
+
+impl From<Refusal> for SetError {
+    fn from(refusal: Refusal) -> Self {
+        match refusal {
+            Refusal::OverQuota(_) => Self::new("overQuota", "the mailbox is full"),
+            Refusal::NotFound | Refusal::NoSuchFolder => Self::not_found(),
+            Refusal::Limit(_) => Self::new("tooLarge", refusal.to_string()),
+            other => MethodError::from(other).into(),
+        }
+    }
+}

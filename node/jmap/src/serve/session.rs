@@ -1,0 +1,85 @@
+//! The session object (RFC 8620 §2).
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    extract::State,
+    http::{HeaderMap, Uri, header, uri::Authority},
+};
+use posthouse_directory::key;
+use serde_json::{Value, json};
+
+use super::{Account, Context, Viewer, area};
+use crate::codec::{Object, limits};
+
+pub(super) const CORE: &str = "urn:ietf:params:jmap:core";
+
+pub(super) async fn answer(
+    State(context): State<Arc<Context>>,
+    viewer: Viewer,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Json<Value> {
+    // the name and port by which the client came: it may know no other
+    let named = headers.get(header::HOST).and_then(|host| host.to_str().ok()?.parse().ok());
+    let host: Option<Authority> = uri.authority().cloned().or(named);
+    let base = format!("https://{}/jmap", host.as_ref().map_or(&*context.host, Authority::as_str));
+    let mut session = context.session(&viewer);
+    session["apiUrl"] = json!(format!("{base}/api"));
+    session["uploadUrl"] = json!(format!("{base}/upload/{{accountId}}"));
+    session["downloadUrl"] =
+        json!(format!("{base}/download/{{accountId}}/{{blobId}}/{{name}}?type={{type}}"));
+    session["eventSourceUrl"] =
+        json!(format!("{base}/events?types={{types}}&closeafter={{closeafter}}&ping={{ping}}"));
+    Json(session)
+}
+
+impl Context {
+    pub(super) fn capabilities(&self) -> Object {
+        let core = json!({
+            "maxSizeUpload": self.directory.integer(key::SMTP_MAX_MESSAGE),
+            "maxConcurrentUpload": limits::AT_ONCE,
+            "maxSizeRequest": limits::REQUEST,
+            "maxConcurrentRequests": limits::AT_ONCE,
+            "maxCallsInRequest": limits::CALLS,
+            "maxObjectsInGet": limits::GET,
+            "maxObjectsInSet": limits::SET,
+            "collationAlgorithms": ["i;unicode-casemap"],
+        });
+        let others = area::ALL.iter().flat_map(|area| (area.capabilities)(self));
+        others.chain([(CORE, core)]).map(|(name, value)| (name.to_owned(), value)).collect()
+    }
+
+    pub(super) fn capabilities_of(&self, viewer: &Viewer, account: &Account) -> Object {
+        let all = area::ALL.iter().flat_map(|area| (area.of_account)(self, viewer, account));
+        all.chain([(CORE, json!({}))]).map(|(name, value)| (name.to_owned(), value)).collect()
+    }
+
+    /// Without its addresses.
+    pub(super) fn session(&self, viewer: &Viewer) -> Value {
+        let name = |account: &Account| {
+            let address = self.directory.address_of(&account.owner);
+            address.unwrap_or_else(|| account.owner.display_name.clone())
+        };
+        let describe = |account: &Account| {
+            let described = json!({
+                "name": name(account),
+                "isPersonal": account.is_own(),
+                "isReadOnly": false,
+                "accountCapabilities": self.capabilities_of(viewer, account),
+            });
+            (account.id(), described)
+        };
+        let own = self.own_account(viewer);
+        let primary = self.capabilities_of(viewer, &own).into_iter();
+        let mut session = json!({
+            "capabilities": self.capabilities(),
+            "accounts": self.accounts(viewer).iter().map(describe).collect::<Object>(),
+            "primaryAccounts": primary.map(|(name, _)| (name, json!(own.id()))).collect::<Object>(),
+            "username": name(&own),
+        });
+        session["state"] = json!(blake3::hash(session.to_string().as_bytes()).to_hex()[..16]);
+        session
+    }
+}
