@@ -1,7 +1,7 @@
 // Chromium for the tests: every violation of the Content-Security-Policy, every request to another origin and every error
 // on a page fails the test that caused it.
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 import { chromium } from "playwright-core";
@@ -26,9 +26,31 @@ export async function launch() {
   return chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", headless: true, args: FLAGS });
 }
 
+/** While working on the pages: those of a folder in place of the ones that are built into the node. */
+async function showBuild(context, folder) {
+  await context.route(({ pathname }) => !/^\/(api|jmap|dav)\//.test(pathname), async (route) => {
+    const path = join(folder, new URL(route.request().url()).pathname);
+    if (existsSync(path) && statSync(path).isFile()) return route.fulfill({ path });
+    const response = await route.fetch({ maxRedirects: 0 });
+    const metas = (await response.text()).match(/<meta name="(csp-nonce|posthouse)"[^>]*>/g);
+    if (!metas) return route.fulfill({ response });
+    const page = readFileSync(join(folder, metas.length > 1 ? "mail.html" : "index.html"), "utf8");
+    return route.fulfill({ response, body: page.replace(/<meta name="(csp-nonce|posthouse)"[^>]*>/g, () => metas.shift()) });
+  });
+}
+
+/** Fails if axe finds anything against WCAG 2.2 AA. Frames with mail of strangers are not ours. */
+export async function assertAccessible(page) {
+  const { default: Axe } = await import("@axe-core/playwright");
+  const tags = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"];
+  const { violations } = await new Axe({ page }).setLegacyMode().options({ iframes: false }).withTags(tags).analyze();
+  assert.deepEqual(violations.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html.slice(0, 200)} ${node.failureSummary}`)), []);
+}
+
 /** A page of its own browser profile, with the complaints that it collects. */
 export async function open(browser, url, viewport = DESK, options = {}) {
   const context = await browser.newContext({ ignoreHTTPSErrors: true, viewport, reducedMotion: "reduce", ...options });
+  if (process.env.POSTHOUSE_PAGES) await showBuild(context, process.env.POSTHOUSE_PAGES);
   const page = await context.newPage();
   const complaints = [];
   const origin = new URL(url).origin;

@@ -1,5 +1,5 @@
 //! JMAP over a real directory and store, in this process.
-#![allow(clippy::unwrap_used)] // a test fails by panicking
+#![allow(clippy::unwrap_used, unreachable_pub)] // a test fails by panicking
 
 mod requests;
 mod support;

@@ -1,0 +1,130 @@
+// The way to the node: JMAP (RFC 8620) with the cookie of the sign-on.
+import { Problem, sentence } from "../../shared/api/client";
+import { said, t } from "../../shared/language";
+
+/** Stands for one's own account, whose id only the session object knows. */
+export const ME = "me";
+
+export type Arguments = Record<string, unknown>;
+export type Call = [name: string, args: Arguments];
+
+export interface SetError { type: string; description?: string; properties?: string[] }
+export interface Got<T> { accountId: string; state: string; list: T[]; notFound: string[] }
+export interface Queried { accountId: string; queryState: string; position: number; ids: string[]; total?: number }
+export interface Changed { newState: string; hasMoreChanges: boolean; created: string[]; updated: string[]; destroyed: string[] }
+export interface SetAnswer<T = { id: string }> {
+  accountId: string;
+  oldState: string;
+  newState: string;
+  created: Record<string, T> | null;
+  updated: Record<string, Partial<T> | null> | null;
+  destroyed: string[] | null;
+  notCreated: Record<string, SetError> | null;
+  notUpdated: Record<string, SetError> | null;
+  notDestroyed: Record<string, SetError> | null;
+}
+
+const CAPABILITIES: [RegExp, string][] = [
+  [/^(Mailbox|Thread|Email|SearchSnippet)/, "mail"],
+  [/^(Identity|EmailSubmission)/, "submission"],
+  [/^VacationResponse/, "vacationresponse"],
+  [/^SieveScript/, "sieve"],
+  [/^Quota/, "quota"],
+  [/^(Principal|ShareNotification)/, "principals"],
+  [/^Principal\/getAvailability/, "principals:availability"],
+  [/^(Calendar|ParticipantIdentity)/, "calendars"],
+  [/^CalendarEvent\/parse/, "calendars:parse"],
+  [/^(AddressBook|ContactCard)/, "contacts"],
+];
+
+/** What any answer may tell: the sign-on has ended; the node runs another release; the session object is another one. */
+export const signs = new EventTarget();
+export type Sign = "signed-off" | "release" | "session";
+
+export function onSign(sign: Sign, listener: (value: string) => void): () => void {
+  const heard = (event: Event) => listener((event as CustomEvent<string>).detail);
+  signs.addEventListener(sign, heard);
+  return () => signs.removeEventListener(sign, heard);
+}
+
+const tell = (sign: Sign, detail: string | null) => signs.dispatchEvent(new CustomEvent(sign, { detail }));
+
+/** A request below `/jmap`. Fails with a [Problem] unless it is a success. */
+export async function ask(path: string, init: RequestInit = {}): Promise<Response> {
+  const response = await fetch(path, { ...init, headers: { "X-Posthouse-Request": "1", ...init.headers } }).catch((error: unknown) => {
+    if (init.signal?.aborted) throw error;
+    throw new Problem(0, "unreachable", t("The server does not answer."), t("Check the connection and try again."));
+  });
+  const release = response.headers.get("x-posthouse-release");
+  if (release) tell("release", release);
+  if (response.ok) return response;
+  if (response.status === 401) {
+    tell("signed-off", "");
+    throw new Problem(401, "not_signed_on", t("You are not signed on any more."));
+  }
+  const { detail } = (await response.json().catch(() => ({}))) as { detail?: string };
+  throw new Problem(response.status, "unknown", detail ? said(sentence(detail)) : t("The server answered with status {status}.", { status: response.status }));
+}
+
+/** An error of a method or of one record, in words. Its `code` is the type. */
+export function problemOf({ type, description }: SetError): Problem {
+  const known: Record<string, string | undefined> = {
+    overQuota: t("The mailbox is full. Delete what you do not need, and empty the trash."),
+    notFound: t("It is not there any more."),
+    accountNotFound: t("It is not shared with you any more."),
+    stateMismatch: t("It has been changed elsewhere meanwhile."),
+    serverUnavailable: t("The mailbox cannot be reached at the moment. Try again in a little while."),
+  };
+  const other = type === "forbidden" ? t("You do not have the right to do this.") : t("The server has refused it ({type}).", { type });
+  const message = known[type] ?? (description ? said(sentence(description)) : other);
+  return new Problem(type === "serverUnavailable" ? 503 : 400, type, message);
+}
+
+/** Whether the same may work later. */
+export const isPassing = (error: unknown) => error instanceof Problem && (error.status === 0 || error.status === 401 || error.status >= 500);
+
+/** The value at `path` in the answer to the call with this place in the request: `{ "#ids": from(0, "Email/query", "/ids") }`. */
+export const from = (call: number, name: string, path: string) => ({ resultOf: String(call), name, path });
+
+/** Calls in one request, in the own account unless they name another. For each its answer, or a [Problem]. */
+export async function settled(calls: Call[], init: RequestInit = {}): Promise<unknown[]> {
+  const needed = CAPABILITIES.filter(([pattern]) => calls.some(([name]) => pattern.test(name))).map(([, name]) => name);
+  const using = ["core", ...needed].map((name) => `urn:ietf:params:jmap:${name}`).concat("urn:posthouse:jmap");
+  const methodCalls = calls.map(([name, args], at) => [name, { accountId: ME, ...args }, String(at)]);
+  const headers = { "Content-Type": "application/json", ...init.headers };
+  const response = await ask("/jmap/api", { ...init, method: "POST", headers, body: JSON.stringify({ using, methodCalls }) });
+  const { methodResponses, sessionState } = (await response.json()) as { methodResponses: [string, unknown, string][]; sessionState: string };
+  tell("session", sessionState);
+  return calls.map((_, at) => {
+    const [name, answer] = methodResponses.find(([, , id]) => id === String(at))!;
+    return name === "error" ? problemOf(answer as SetError) : answer;
+  });
+}
+
+/** The same; fails with the first error. */
+export async function calls<T extends unknown[]>(all: Call[], init?: RequestInit): Promise<T> {
+  const answers = await settled(all, init);
+  const failed = answers.find((answer) => answer instanceof Problem);
+  if (failed) throw failed;
+  return answers as T;
+}
+
+export async function call<T>(name: string, args: Arguments, init?: RequestInit): Promise<T> {
+  return (await calls<[T]>([[name, args]], init))[0];
+}
+
+/** Fails if any record was refused. */
+export function whole<T>(answer: SetAnswer<T>): SetAnswer<T> {
+  const [refused] = [answer.notCreated, answer.notUpdated, answer.notDestroyed].flatMap((errors) => Object.values(errors ?? {}));
+  if (refused) throw problemOf(refused);
+  return answer;
+}
+
+/** `/set` of a type; fails if any record was refused. */
+export async function set<T = { id: string }>(type: string, args: Arguments): Promise<SetAnswer<T>> {
+  return whole(await call<SetAnswer<T>>(`${type}/set`, args));
+}
+
+export function downloadAddress(accountId: string, blobId: string, name: string, type: string): string {
+  return `/jmap/download/${[accountId, blobId, name].map(encodeURIComponent).join("/")}?type=${encodeURIComponent(type)}`;
+}

@@ -1,0 +1,29 @@
+import { useQuery } from "@tanstack/react-query";
+
+import { start } from "../../shared/start";
+import { queries } from "../queries";
+import { ask, onSign } from "./client";
+
+export interface Account { name: string; isPersonal: boolean; accountCapabilities: Record<string, Record<string, unknown> | undefined> }
+export interface JmapSession { state: string; username: string; capabilities: Record<string, Record<string, unknown>>; accounts: Record<string, Account> }
+
+const QUERY = { queryKey: ["jmap-session"], queryFn: async () => (await (await ask("/jmap/session")).json()) as JmapSession, staleTime: Infinity };
+
+/** The id of the own account, and of the own principal. Known before the session object is. */
+export const ownAccount = () => `a${start.session?.id?.replaceAll("-", "")}`;
+
+/** The session object: limits, and the accounts of others that are open. The first screen does without it. */
+export const useJmapSession = (enabled = true) => useQuery({ ...QUERY, enabled }).data;
+export const jmapSession = () => queries.ensureQueryData(QUERY);
+
+/** Ids of the accounts that have a capability such as `calendars`; the own one first. */
+export function accountsWith(session: JmapSession | undefined, capability: string): string[] {
+  const name = capability.startsWith("urn:") ? capability : `urn:ietf:params:jmap:${capability}`;
+  const others = Object.entries(session?.accounts ?? {}).filter(([, account]) => !account.isPersonal && account.accountCapabilities[name]);
+  return [ownAccount(), ...others.map(([id]) => id)];
+}
+
+onSign("session", (state) => {
+  const known = queries.getQueryData<JmapSession>(QUERY.queryKey);
+  if (known && known.state !== state) void queries.invalidateQueries({ queryKey: QUERY.queryKey }, { cancelRefetch: false });
+});

@@ -1,0 +1,39 @@
+import "./styles";
+
+import { DirectionProvider, MantineProvider } from "@mantine/core";
+import { QueryClientProvider } from "@tanstack/react-query";
+import { RouterProvider } from "@tanstack/react-router";
+import { lazy, StrictMode, Suspense } from "react";
+import { createRoot } from "react-dom/client";
+
+import { appearance, contrast, nonce, themeOf } from "../shared/appearance";
+import { chooseLanguage } from "../shared/language";
+import { completeStart, start } from "../shared/start";
+import { preferences, usePreferences } from "./preferences";
+import { queries } from "./queries";
+import { router } from "./routes";
+
+const SignOn = lazy(() => import("./sign-on"));
+
+function Program({ theme }: { theme: ReturnType<typeof themeOf> }) {
+  const { scheme } = usePreferences();
+  return (
+    <DirectionProvider>
+      <MantineProvider theme={theme} cssVariablesResolver={contrast} getStyleNonce={() => nonce}
+        defaultColorScheme="auto" forceColorScheme={scheme === "auto" ? undefined : scheme}>
+        <QueryClientProvider client={queries}>
+          {start.session ? <RouterProvider router={router} /> : <Suspense><SignOn /></Suspense>}
+        </QueryClientProvider>
+      </MantineProvider>
+    </DirectionProvider>
+  );
+}
+
+async function begin() {
+  await completeStart();
+  await chooseLanguage([preferences().language, ...navigator.languages, appearance().language], preferences().formats);
+  queries.setQueryData(["session"], start.session);
+  createRoot(document.getElementById("root")!).render(<StrictMode><Program theme={themeOf()} /></StrictMode>);
+}
+
+void begin();

@@ -1,0 +1,5 @@
+import "../more-styles";
+
+export default function NotesPage() {
+  return null;
+}

@@ -1,0 +1,5 @@
+import "../more-styles";
+
+export default function SettingsPage() {
+  return null;
+}

@@ -1,0 +1,42 @@
+import type { Schemas } from "./api/client";
+
+/** How a company wants its pages, and what its people may do there. */
+export interface Appearance {
+  name?: string;
+  colour?: string;
+  /** Its address. */
+  logo?: string;
+  links?: { label: string; url: string }[];
+  notice?: string;
+  language?: string;
+  conversations?: boolean;
+  allow?: { rules?: boolean; forwardOutside?: boolean; remotePictures?: boolean; offline?: boolean };
+  maxAttachmentBytes?: number;
+}
+
+/** What the node writes into the page for mail, so that no request is needed for it. */
+export interface Start {
+  release?: string;
+  appearance: Appearance;
+  session: Schemas["WhoAmI"] | null;
+  preferences: Record<string, unknown> | null;
+  /** A sign-on by the desktop's ticket can work here. */
+  tickets?: boolean;
+}
+
+function written(): Partial<Start> {
+  try {
+    return JSON.parse(document.querySelector<HTMLMetaElement>('meta[name="posthouse"]')?.content ?? "") as Start;
+  } catch {
+    return {};
+  }
+}
+
+export const start: Start = { appearance: {}, session: null, preferences: null, ...written() };
+
+/** The cookie does not come along with a link from another site: a page that was made for nobody asks once more. */
+export async function completeStart() {
+  if (start.session) return;
+  const answer = await fetch("/api/v1/start").catch(() => undefined);
+  if (answer?.ok) Object.assign(start, await answer.json());
+}

@@ -1,0 +1,47 @@
+// Holds each language against the texts in the source. German must be whole; of other languages it says how much is there.
+// `npm run languages -- fr` prints what French lacks, as a file to fill in.
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+const SOURCE = join(import.meta.dirname, "../src");
+const WHOLE = ["de"];
+/** Sentences of the server, which the source of the pages does not have. */
+const SERVER = "server.json";
+const TEXT = String.raw`("(?:[^"\\]|\\.)*")`;
+
+const files = readdirSync(SOURCE, { recursive: true }).sort();
+const read = (file) => readFileSync(join(SOURCE, file), "utf8");
+const places = (text) => [...new Set(text.match(/\{\w+\}/g))].sort().join();
+
+const texts = new Map();
+const complaints = [];
+for (const file of files.filter((file) => /\.tsx?$/.test(file) && !file.endsWith("language.ts"))) {
+  const source = read(file);
+  for (const [, text] of source.matchAll(new RegExp(String.raw`\bt\(\s*${TEXT}`, "g"))) texts.set(JSON.parse(text), file);
+  for (const [, , text] of source.matchAll(new RegExp(String.raw`\bplural\([^"]*?${TEXT},\s*${TEXT}`, "g"))) texts.set(JSON.parse(text), file);
+  for (const [call] of source.matchAll(/(?<![.\w])t\(\s*[^"\s)].{0,40}/g)) complaints.push(`${file}: no literal text in ${call}`);
+}
+
+const languages = new Map();
+for (const file of files.filter((file) => /languages\/.*\.json$/.test(file))) {
+  const code = /languages\/([\w-]+)/.exec(file)[1];
+  const words = languages.get(code) ?? languages.set(code, new Map()).get(code);
+  for (const [key, value] of Object.entries(JSON.parse(read(file)))) {
+    const other = typeof value === "string" ? value : value.other;
+    if (words.has(key) && words.get(key) !== other) complaints.push(`${file}: "${key}" is "${words.get(key)}" elsewhere`);
+    if (places(key) !== places(other ?? "")) complaints.push(`${file}: "${key}" has other {places}`);
+    if (!texts.has(key) && !file.endsWith(SERVER) && WHOLE.includes(code)) complaints.push(`${file}: "${key}" is not used`);
+    words.set(key, other);
+  }
+}
+
+const lacking = (code) => [...texts.keys()].filter((text) => !languages.get(code)?.has(text));
+const asked = process.argv[2];
+if (asked) {
+  console.log(JSON.stringify(Object.fromEntries(lacking(asked).map((text) => [text, text.split("|")[0]])), null, 2));
+} else {
+  for (const code of WHOLE) complaints.push(...lacking(code).map((text) => `${texts.get(text)}: "${text}" is not in ${code}`));
+  for (const code of languages.keys()) console.log(`${code}: ${texts.size - lacking(code).length} of ${texts.size} texts`);
+  for (const complaint of complaints) console.error(complaint);
+  process.exitCode = complaints.length > 0 ? 1 : 0;
+}
