@@ -22,6 +22,13 @@ type Capabilities = Vec<(&'static str, Value)>;
 
 type Routes = Router<Arc<Context>>;
 
+type FindStates = for<'a> fn(
+    &'a Arc<Context>,
+    &'a Viewer,
+    &'a Account,
+    &'a (dyn Fn(&str) -> bool + Sync),
+) -> BoxFuture<'a, States>;
+
 pub(crate) struct Area {
     /// What the server has.
     pub(crate) capabilities: fn(&Context) -> Capabilities,
@@ -29,12 +36,7 @@ pub(crate) struct Area {
     pub(crate) of_account: fn(&Context, &Viewer, &Account) -> Capabilities,
     pub(crate) methods: &'static [Method],
     /// For news: the present states of those of its types that the filter takes.
-    pub(crate) states: for<'a> fn(
-        &'a Arc<Context>,
-        &'a Viewer,
-        &'a Account,
-        &'a (dyn Fn(&str) -> bool + Sync),
-    ) -> BoxFuture<'a, States>,
+    pub(crate) states: FindStates,
     /// Adds what it serves outside the API.
     pub(crate) routes: fn(Routes) -> Routes,
 }

@@ -1,5 +1,5 @@
 import "@mantine/core/styles.css";
-import "./style.css";
+import "../shared/style.css";
 
 import { createTheme, MantineProvider } from "@mantine/core";
 import { MutationCache, QueryCache, QueryClient, QueryClientProvider } from "@tanstack/react-query";

@@ -2,8 +2,8 @@ import { createRootRoute, createRoute, createRouter, Outlet } from "@tanstack/re
 
 import { Shell } from "./parts/shell";
 import { AccessPage } from "./pages/access";
-import { AccountPage } from "./pages/account/account";
-import { SharingPage } from "./pages/account/sharing";
+import { AccountPage } from "../shared/account/account";
+import { SharingPage } from "../shared/account/sharing";
 import { AliasesPage } from "./pages/aliases";
 import { AuditPage } from "./pages/audit";
 import { BackupPage } from "./pages/backup";
@@ -34,7 +34,7 @@ import { SettingsPage } from "./pages/settings";
 import { SetupPage } from "./pages/setup/setup";
 import { SharedMailboxesPage } from "./pages/shared-mailboxes";
 import { SignOnPage } from "./pages/sign-on";
-import { SortingPage } from "./pages/sorting";
+import { SortingPage } from "../shared/account/sorting";
 import { SourcePage } from "./pages/source";
 import { SourcesPage } from "./pages/sources";
 import { StartPage } from "./pages/start";

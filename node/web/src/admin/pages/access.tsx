@@ -3,15 +3,14 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { lines } from "../format";
-import { fieldError } from "../parts/accounts";
-import { Editor } from "../parts/editor";
-import { Empty, Loaded } from "../parts/feedback";
+import { lines } from "../../shared/format";
+import { Editor } from "../../shared/parts/editor";
+import { Empty, fieldError, Loaded } from "../../shared/parts/feedback";
 import { type ChosenGroup, GroupChoice } from "../parts/group-choice";
-import { Listing } from "../parts/listing";
-import { Page } from "../parts/page";
-import { RemoveButton } from "../parts/remove";
-import { chosen, ServiceChoice, SERVICES, servicesLabel, ticked } from "../parts/services";
+import { Listing } from "../../shared/parts/listing";
+import { Page } from "../../shared/parts/page";
+import { RemoveButton } from "../../shared/parts/remove";
+import { chosen, ServiceChoice, SERVICES, servicesLabel, ticked } from "../../shared/parts/services";
 import { useRights } from "../../shared/session";
 
 type Rule = Schemas["AccessRuleView"];

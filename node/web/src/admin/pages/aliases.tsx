@@ -3,10 +3,11 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { lines } from "../format";
-import { AccountFields, AccountsPage, accountForm, accountInput, fieldError, newAccount } from "../parts/accounts";
-import { Editor } from "../parts/editor";
-import { RemoveButton } from "../parts/remove";
+import { lines } from "../../shared/format";
+import { AccountFields, AccountsPage, accountForm, accountInput, newAccount } from "../parts/accounts";
+import { fieldError } from "../../shared/parts/feedback";
+import { Editor } from "../../shared/parts/editor";
+import { RemoveButton } from "../../shared/parts/remove";
 import { useFound } from "../parts/found";
 import { useRights } from "../../shared/session";
 

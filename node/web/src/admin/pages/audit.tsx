@@ -4,10 +4,10 @@ import { keepPreviousData, useInfiniteQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api } from "../../shared/api/client";
-import { when } from "../format";
-import { Empty, Loaded } from "../parts/feedback";
-import { Listing } from "../parts/listing";
-import { Page } from "../parts/page";
+import { when } from "../../shared/format";
+import { Empty, Loaded } from "../../shared/parts/feedback";
+import { Listing } from "../../shared/parts/listing";
+import { Page } from "../../shared/parts/page";
 
 const SIZE = 100;
 

@@ -3,10 +3,9 @@ import { useMutation, useQuery } from "@tanstack/react-query";
 import { type FormEvent, useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { bytes, when } from "../format";
-import { fieldError } from "../parts/accounts";
-import { Loaded, ProblemAlert } from "../parts/feedback";
-import { Page } from "../parts/page";
+import { bytes, when } from "../../shared/format";
+import { fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 
 export function BackupPage() {

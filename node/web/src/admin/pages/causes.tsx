@@ -3,8 +3,8 @@ import { useLocation } from "@tanstack/react-router";
 import { useEffect, useState } from "react";
 
 import guide from "../../../../../docs/guide/troubleshooting-sign-on.md?raw";
-import { Empty } from "../parts/feedback";
-import { Page } from "../parts/page";
+import { Empty } from "../../shared/parts/feedback";
+import { Page } from "../../shared/parts/page";
 
 /** The guide's table: code, what it means, what to do. */
 const CAUSES = [...guide.matchAll(/^\| `([a-z-]+)` \| (.+) \| (.+) \|$/gm)].map(([, code = "", meaning = "", remedy = ""]) => ({ code, meaning, remedy }));

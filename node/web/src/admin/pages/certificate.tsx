@@ -3,10 +3,10 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas, sentence } from "../../shared/api/client";
-import { when } from "../format";
-import { Loaded, ProblemAlert } from "../parts/feedback";
-import { Listing } from "../parts/listing";
-import { Page } from "../parts/page";
+import { when } from "../../shared/format";
+import { Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { Listing } from "../../shared/parts/listing";
+import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 
 type Tls = Schemas["TlsView"];

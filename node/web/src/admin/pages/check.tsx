@@ -3,8 +3,8 @@ import { useMutation } from "@tanstack/react-query";
 import { type FormEvent, useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { ProblemAlert } from "../parts/feedback";
-import { Page } from "../parts/page";
+import { ProblemAlert } from "../../shared/parts/feedback";
+import { Page } from "../../shared/parts/page";
 
 export function CheckPage() {
   const [address, setAddress] = useState("");

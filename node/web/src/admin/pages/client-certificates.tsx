@@ -4,13 +4,13 @@ import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { CertificateFile, GoodUntil } from "../parts/certificates";
-import { Editor } from "../parts/editor";
-import { Empty, Loaded, ProblemAlert } from "../parts/feedback";
-import { Listing } from "../parts/listing";
-import { Page } from "../parts/page";
-import { RemoveButton } from "../parts/remove";
-import { certificates } from "../pem";
+import { CertificateFile, GoodUntil } from "../../shared/parts/certificates";
+import { Editor } from "../../shared/parts/editor";
+import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { Listing } from "../../shared/parts/listing";
+import { Page } from "../../shared/parts/page";
+import { RemoveButton } from "../../shared/parts/remove";
+import { certificates } from "../../shared/pem";
 import { useRights } from "../../shared/session";
 
 type Found = Schemas["ClientCertificates"];

@@ -4,10 +4,10 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { AccountFields, AccountsPage, accountForm, accountInput, newAccount, PublishedSwitch } from "../parts/accounts";
-import { Editor } from "../parts/editor";
+import { Editor } from "../../shared/parts/editor";
 import { useFound } from "../parts/found";
 import { newPerson, PersonFields } from "../parts/person";
-import { RemoveButton } from "../parts/remove";
+import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
 
 type Contact = Schemas["ContactView"];

@@ -3,16 +3,16 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { lines } from "../format";
-import { fieldError, useDomains } from "../parts/accounts";
-import { Editor } from "../parts/editor";
-import { Loaded } from "../parts/feedback";
+import { lines } from "../../shared/format";
+import { useDomains } from "../parts/accounts";
+import { Editor } from "../../shared/parts/editor";
+import { fieldError, Loaded } from "../../shared/parts/feedback";
 import { LeaverMail } from "../parts/leaver";
-import { Listing } from "../parts/listing";
-import { Page } from "../parts/page";
-import { RemoveButton } from "../parts/remove";
+import { Listing } from "../../shared/parts/listing";
+import { Page } from "../../shared/parts/page";
+import { RemoveButton } from "../../shared/parts/remove";
 import { ScriptForm } from "../parts/script";
-import { Senders } from "../parts/senders";
+import { Senders } from "../../shared/parts/senders";
 import { useRights } from "../../shared/session";
 
 type Domain = Schemas["DomainView"];

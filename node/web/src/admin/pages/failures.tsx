@@ -1,15 +1,14 @@
-import { Accordion, Alert, Anchor, Badge, Button, Group, List, Stack, Text, TextInput } from "@mantine/core";
+import { Alert, Button, Text, TextInput } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { useMutation, useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 
-import { api, type Schemas } from "../../shared/api/client";
-import { when } from "../format";
-import { fieldError } from "../parts/accounts";
-import { Editor } from "../parts/editor";
-import { Empty, Loaded } from "../parts/feedback";
-import { Page } from "../parts/page";
+import { api } from "../../shared/api/client";
+import { Editor } from "../../shared/parts/editor";
+import { Empty, fieldError, Loaded } from "../../shared/parts/feedback";
+import { Failures } from "../../shared/parts/failures";
+import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 
 export function FailuresPage() {
@@ -61,49 +60,5 @@ function Unlock() {
         </Editor>
       )}
     </>
-  );
-}
-
-/** Failed sign-ons, each to unfold. */
-export function Failures({ failures }: { failures: Schemas["FailureView"][] }) {
-  return (
-    <Accordion variant="contained" multiple>
-      {failures.map((failure, index) => (
-        <Accordion.Item key={`${failure.at}-${index}`} value={`${failure.at}-${index}`}>
-          <Accordion.Control>
-            <Group justify="space-between" gap="xs">
-              <Text fw={600} className="wrap">{failure.name || "unknown"}</Text>
-              <Text size="sm" c="dimmed">{when(failure.at)}</Text>
-            </Group>
-            <Text size="sm" className="wrap">{failure.reason}</Text>
-          </Accordion.Control>
-          <Accordion.Panel>
-            <Stack gap="sm">
-              <Group gap="xs">
-                <Badge variant="light" tt="none">{failure.service}</Badge>
-                <Badge variant="light" tt="none">{failure.mechanism}</Badge>
-                <Badge variant="light" color="gray" tt="none">from {failure.address}</Badge>
-                <Badge variant="light" color="gray" tt="none">at {failure.node}</Badge>
-              </Group>
-              {failure.findings.length > 0 && (
-                <div><Text fw={600} size="sm">What was found</Text>
-                  <List size="sm">{failure.findings.map((text) => <List.Item key={text} className="wrap">{text}</List.Item>)}</List></div>
-              )}
-              {failure.remedies.length > 0 && (
-                <div><Text fw={600} size="sm">What to do</Text>
-                  <List size="sm">{failure.remedies.map((text) => <List.Item key={text} className="wrap">{text}</List.Item>)}</List></div>
-              )}
-              {failure.codes.length > 0 && (
-                <Text size="sm">
-                  In the guide: {failure.codes.map((code, at) => (
-                    <span key={code}>{at > 0 && ", "}<Anchor component={Link} to="/causes" hash={code} inherit ff="monospace">{code}</Anchor></span>
-                  ))}
-                </Text>
-              )}
-            </Stack>
-          </Accordion.Panel>
-        </Accordion.Item>
-      ))}
-    </Accordion>
   );
 }

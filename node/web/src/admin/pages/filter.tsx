@@ -4,13 +4,13 @@ import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { Conditions, inWords, NEW_CONDITION } from "../parts/conditions";
-import { Editor } from "../parts/editor";
-import { Empty, Loaded, ProblemAlert } from "../parts/feedback";
-import { Listing } from "../parts/listing";
-import { Page } from "../parts/page";
+import { Conditions, inWords, NEW_CONDITION } from "../../shared/parts/conditions";
+import { Editor } from "../../shared/parts/editor";
+import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { Listing } from "../../shared/parts/listing";
+import { Page } from "../../shared/parts/page";
 import { ScriptForm } from "../parts/script";
-import { Senders } from "../parts/senders";
+import { Senders } from "../../shared/parts/senders";
 import { useRights } from "../../shared/session";
 
 type Rule = Schemas["MailRule"];

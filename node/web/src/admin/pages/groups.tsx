@@ -4,11 +4,11 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { AccountFields, AccountsPage, accountForm, accountInput, newAccount, PublishedSwitch } from "../parts/accounts";
-import { Editor } from "../parts/editor";
+import { Editor } from "../../shared/parts/editor";
 import { ExportButton } from "../parts/export";
-import { ProblemAlert } from "../parts/feedback";
+import { ProblemAlert } from "../../shared/parts/feedback";
 import { chosenAccount, People } from "../parts/people";
-import { RemoveButton } from "../parts/remove";
+import { RemoveButton } from "../../shared/parts/remove";
 import { RIGHTS, rightsLabel, useRights } from "../../shared/session";
 
 type Detail = Schemas["GroupDetail"];

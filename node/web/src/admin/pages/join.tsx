@@ -5,11 +5,11 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { lines, when } from "../format";
-import { fieldError, useDomains } from "../parts/accounts";
-import { Editor } from "../parts/editor";
-import { Confirm, Empty, Loaded, ProblemAlert } from "../parts/feedback";
-import { Page } from "../parts/page";
+import { lines, when } from "../../shared/format";
+import { useDomains } from "../parts/accounts";
+import { Editor } from "../../shared/parts/editor";
+import { Confirm, Empty, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 
 type Membership = Schemas["MembershipView"];

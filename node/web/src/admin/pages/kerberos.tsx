@@ -2,8 +2,8 @@ import { Alert, Button, Code, FileButton, Group, List, Paper, Stack, Text, Title
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 
 import { api, type Schemas, request } from "../../shared/api/client";
-import { Empty, Loaded, ProblemAlert } from "../parts/feedback";
-import { Page } from "../parts/page";
+import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { Page } from "../../shared/parts/page";
 import { useRights, useSession } from "../../shared/session";
 
 export function KerberosPage() {

@@ -3,10 +3,10 @@ import { useQuery } from "@tanstack/react-query";
 import { type FormEvent, useState } from "react";
 
 import { api } from "../../shared/api/client";
-import { when } from "../format";
-import { Empty, Loaded } from "../parts/feedback";
-import { Listing } from "../parts/listing";
-import { Page } from "../parts/page";
+import { when } from "../../shared/format";
+import { Empty, Loaded } from "../../shared/parts/feedback";
+import { Listing } from "../../shared/parts/listing";
+import { Page } from "../../shared/parts/page";
 
 const CATEGORIES = ["mail", "security", "warning", "error", "config", "operation"];
 const COLORS: Record<string, string> = { error: "red", warn: "yellow" };

@@ -3,11 +3,11 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type FormEvent, useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { bytes, when } from "../format";
-import { Editor } from "../parts/editor";
-import { Empty, Loaded, ProblemAlert } from "../parts/feedback";
-import { Listing } from "../parts/listing";
-import { Page } from "../parts/page";
+import { bytes, when } from "../../shared/format";
+import { Editor } from "../../shared/parts/editor";
+import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { Listing } from "../../shared/parts/listing";
+import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 
 type Event = Schemas["MessageEvent"];

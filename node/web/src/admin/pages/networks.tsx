@@ -3,13 +3,12 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api } from "../../shared/api/client";
-import { lines } from "../format";
-import { fieldError } from "../parts/accounts";
-import { Editor } from "../parts/editor";
-import { Loaded } from "../parts/feedback";
-import { Listing } from "../parts/listing";
-import { Page } from "../parts/page";
-import { RemoveButton } from "../parts/remove";
+import { lines } from "../../shared/format";
+import { Editor } from "../../shared/parts/editor";
+import { fieldError, Loaded } from "../../shared/parts/feedback";
+import { Listing } from "../../shared/parts/listing";
+import { Page } from "../../shared/parts/page";
+import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
 
 /** Something that has a name, and parts with commas between them. */

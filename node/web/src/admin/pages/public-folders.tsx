@@ -4,11 +4,11 @@ import { useState } from "react";
 
 import { api } from "../../shared/api/client";
 import { useDomains } from "../parts/accounts";
-import { Empty, Loaded, ProblemAlert } from "../parts/feedback";
-import { Page } from "../parts/page";
-import { Calendars } from "../parts/sharing/calendars";
-import { useChange } from "../parts/sharing/home";
-import { MailFolders } from "../parts/sharing/mail-folders";
+import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { Page } from "../../shared/parts/page";
+import { Calendars } from "../../shared/parts/sharing/calendars";
+import { useChange } from "../../shared/parts/sharing/home";
+import { MailFolders } from "../../shared/parts/sharing/mail-folders";
 import { useRights } from "../../shared/session";
 
 export function PublicFoldersPage() {

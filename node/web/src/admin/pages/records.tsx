@@ -3,12 +3,12 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { saveText } from "../format";
+import { saveText } from "../../shared/format";
 import { useDomains } from "../parts/accounts";
-import { Editor } from "../parts/editor";
-import { Loaded } from "../parts/feedback";
-import { Listing } from "../parts/listing";
-import { Page } from "../parts/page";
+import { Editor } from "../../shared/parts/editor";
+import { Loaded } from "../../shared/parts/feedback";
+import { Listing } from "../../shared/parts/listing";
+import { Page } from "../../shared/parts/page";
 
 type DnsRecord = Schemas["DnsRecordView"];
 

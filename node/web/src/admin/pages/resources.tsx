@@ -3,11 +3,12 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { AccountFields, AccountsPage, accountForm, accountInput, fieldError, newAccount, PublishedSwitch } from "../parts/accounts";
-import { Editor } from "../parts/editor";
+import { AccountFields, AccountsPage, accountForm, accountInput, newAccount, PublishedSwitch } from "../parts/accounts";
+import { fieldError } from "../../shared/parts/feedback";
+import { Editor } from "../../shared/parts/editor";
 import { useFound } from "../parts/found";
 import { People } from "../parts/people";
-import { RemoveButton } from "../parts/remove";
+import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
 
 type Resource = Schemas["ResourceView"];

@@ -3,8 +3,8 @@ import { useState } from "react";
 
 import { api } from "../../shared/api/client";
 import { useDomains } from "../parts/accounts";
-import { Loaded } from "../parts/feedback";
-import { Page } from "../parts/page";
+import { Loaded } from "../../shared/parts/feedback";
+import { Page } from "../../shared/parts/page";
 import { Pickups } from "../parts/pickups";
 import { RelayForm } from "../parts/relay";
 

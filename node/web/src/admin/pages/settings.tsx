@@ -3,10 +3,10 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { Editor } from "../parts/editor";
-import { Empty, Loaded } from "../parts/feedback";
-import { Listing } from "../parts/listing";
-import { Page } from "../parts/page";
+import { Editor } from "../../shared/parts/editor";
+import { Empty, Loaded } from "../../shared/parts/feedback";
+import { Listing } from "../../shared/parts/listing";
+import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 
 type Setting = Schemas["SettingView"];

@@ -1,10 +1,11 @@
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { AccountFields, AccountsPage, accountInput, fieldError, newAccount, PublishedSwitch } from "../parts/accounts";
-import { Editor } from "../parts/editor";
+import { AccountFields, AccountsPage, accountInput, newAccount, PublishedSwitch } from "../parts/accounts";
+import { fieldError } from "../../shared/parts/feedback";
+import { Editor } from "../../shared/parts/editor";
 import { type Chosen, People } from "../parts/people";
-import { useChange } from "../parts/sharing/home";
+import { useChange } from "../../shared/parts/sharing/home";
 import { ExistingUser } from "./users/users";
 
 type Mailbox = Schemas["SharedMailboxView"];

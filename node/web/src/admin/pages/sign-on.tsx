@@ -5,10 +5,9 @@ import { Navigate, useNavigate } from "@tanstack/react-router";
 import { type FormEvent, useState } from "react";
 
 import { api, Problem } from "../../shared/api/client";
-import { fieldError } from "../parts/accounts";
-import { ProblemAlert } from "../parts/feedback";
-import { Footer } from "../parts/footer";
-import { NewPasswordFields, noNewPassword } from "../parts/new-password";
+import { fieldError, ProblemAlert } from "../../shared/parts/feedback";
+import { Footer } from "../../shared/parts/footer";
+import { NewPasswordFields, noNewPassword } from "../../shared/parts/new-password";
 import { Brand } from "../parts/shell";
 import { useSession, useSessionChange, type WhoAmI } from "../../shared/session";
 

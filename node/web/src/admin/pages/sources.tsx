@@ -3,15 +3,15 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { fieldError, useDomains } from "../parts/accounts";
+import { useDomains } from "../parts/accounts";
 import { DirectoryFields, type DirectoryForm, directoryInput, newDirectory } from "../parts/directory";
-import { Editor } from "../parts/editor";
-import { Empty, Loaded, ProblemAlert } from "../parts/feedback";
-import { Listing } from "../parts/listing";
+import { Editor } from "../../shared/parts/editor";
+import { Empty, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { Listing } from "../../shared/parts/listing";
 import { MappingPanel } from "../parts/mapping";
-import { Page } from "../parts/page";
+import { Page } from "../../shared/parts/page";
 import { Preview } from "../parts/preview";
-import { RemoveButton } from "../parts/remove";
+import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
 
 type Source = Schemas["SourceView"];

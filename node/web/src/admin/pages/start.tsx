@@ -3,9 +3,9 @@ import { useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 
 import { api, type Schemas, sentence } from "../../shared/api/client";
-import { bytes, span } from "../format";
-import { Loaded } from "../parts/feedback";
-import { Page } from "../parts/page";
+import { bytes, span } from "../../shared/format";
+import { Loaded } from "../../shared/parts/feedback";
+import { Page } from "../../shared/parts/page";
 import { useRights, useSession } from "../../shared/session";
 
 export function StartPage() {

@@ -3,10 +3,9 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, request, type Schemas, sentence } from "../../shared/api/client";
-import { fieldError } from "../parts/accounts";
-import { Confirm, Loaded, ProblemAlert } from "../parts/feedback";
-import { Listing } from "../parts/listing";
-import { Page } from "../parts/page";
+import { Confirm, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { Listing } from "../../shared/parts/listing";
+import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 
 type Status = Schemas["UpdateStatus"];

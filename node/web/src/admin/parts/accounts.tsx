@@ -3,11 +3,11 @@ import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
-import { api, type Problem, type Schemas } from "../../shared/api/client";
-import { lines } from "../format";
-import { Empty, Loaded } from "./feedback";
-import { type Choice, type Column, Listing, Pages } from "./listing";
-import { Page } from "./page";
+import { api, type Schemas } from "../../shared/api/client";
+import { lines } from "../../shared/format";
+import { Empty, fieldError, Loaded } from "../../shared/parts/feedback";
+import { type Choice, type Column, Listing, Pages } from "../../shared/parts/listing";
+import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 
 /** Fields that all accounts have, as a form holds them. */
@@ -51,12 +51,6 @@ export function accountInput(form: AccountForm, before?: Account) {
 
 export function useDomains() {
   return useQuery({ queryKey: ["domains"], queryFn: () => api("get", "/domains") });
-}
-
-/** The message of a problem beside the field that it is about. */
-export function fieldError(error: unknown, field: string): string | undefined {
-  const problem = error as Problem | null;
-  return problem?.field === field ? problem.message : undefined;
 }
 
 /** The fields that all accounts have. */

@@ -1,7 +1,7 @@
 import { PasswordInput, Select, Textarea, TextInput } from "@mantine/core";
 
-import { lines } from "../format";
-import { fieldError } from "./accounts";
+import { lines } from "../../shared/format";
+import { fieldError } from "../../shared/parts/feedback";
 
 export type DirectoryKind = "active_directory" | "open_directory" | "ldap";
 

@@ -2,8 +2,8 @@ import { Button } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
 
 import { api } from "../../shared/api/client";
-import { saveText } from "../format";
-import { ProblemAlert } from "./feedback";
+import { saveText } from "../../shared/format";
+import { ProblemAlert } from "../../shared/parts/feedback";
 
 /** Saves all users, or the members of a group, as a table for office programs. */
 export function ExportButton({ group, label = "Export" }: { group?: { id: string; name: string }; label?: string }) {

@@ -2,8 +2,8 @@ import { Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
 
-import { Editor } from "./editor";
-import { ProblemAlert } from "./feedback";
+import { Editor } from "../../shared/parts/editor";
+import { ProblemAlert } from "../../shared/parts/feedback";
 
 /** Loads one thing for its dialog; until it is there, `waiting` is what to show. */
 export function useFound<T>(

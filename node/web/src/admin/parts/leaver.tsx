@@ -3,8 +3,7 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { fieldError } from "./accounts";
-import { ProblemAlert } from "./feedback";
+import { fieldError, ProblemAlert } from "../../shared/parts/feedback";
 
 type View = Schemas["LeaverMailView"];
 type Input = Schemas["LeaverMailInput"];

@@ -3,8 +3,8 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { lines } from "../format";
-import { Loaded, ProblemAlert } from "./feedback";
+import { lines } from "../../shared/format";
+import { Loaded, ProblemAlert } from "../../shared/parts/feedback";
 
 type View = Schemas["MappingView"];
 type Mapping = Schemas["MappingInput"];

@@ -3,7 +3,7 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
 import { api, type Schemas, sentence } from "../../shared/api/client";
-import { ProblemAlert } from "./feedback";
+import { ProblemAlert } from "../../shared/parts/feedback";
 
 export type Order = Schemas["ClusterOrder"];
 export type Outcome = Schemas["ClusterOutcome"];

@@ -1,7 +1,7 @@
 import { SimpleGrid, Textarea, TextInput } from "@mantine/core";
 
 import type { Schemas } from "../../shared/api/client";
-import { fieldError } from "./accounts";
+import { fieldError } from "../../shared/parts/feedback";
 
 type Person = Schemas["PersonView"];
 

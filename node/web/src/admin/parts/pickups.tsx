@@ -3,13 +3,12 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
-import { lines } from "../format";
-import { fieldError } from "./accounts";
-import { Editor } from "./editor";
-import { Loaded, ProblemAlert } from "./feedback";
-import { Listing } from "./listing";
+import { lines } from "../../shared/format";
+import { Editor } from "../../shared/parts/editor";
+import { fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { Listing } from "../../shared/parts/listing";
 import { serverInput, ServerFields, Talk } from "./relay";
-import { RemoveButton } from "./remove";
+import { RemoveButton } from "../../shared/parts/remove";
 
 type Pickup = Schemas["PickupView"];
 

@@ -1,6 +1,6 @@
 import { Alert, List, Stack, Text } from "@mantine/core";
 
-import { Listing } from "./listing";
+import { Listing } from "../../shared/parts/listing";
 
 interface Entry {
   kind: string;

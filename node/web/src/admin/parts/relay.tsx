@@ -3,8 +3,7 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import type { Schemas } from "../../shared/api/client";
-import { fieldError } from "./accounts";
-import { Loaded, ProblemAlert } from "./feedback";
+import { fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 
 type Relay = Schemas["RelayView"];
 type Input = Schemas["RelayInput"];

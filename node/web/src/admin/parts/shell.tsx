@@ -7,8 +7,8 @@ import { useEffect } from "react";
 import { api, request } from "../../shared/api/client";
 import type { SetupState } from "../../shared/api/setup";
 import { useRights, useSession, useSessionChange } from "../../shared/session";
-import { ProblemAlert } from "./feedback";
-import { Footer } from "./footer";
+import { ProblemAlert } from "../../shared/parts/feedback";
+import { Footer } from "../../shared/parts/footer";
 import { ReadOnlyBanner } from "./read-only";
 
 interface Entry {

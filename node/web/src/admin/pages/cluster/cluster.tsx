@@ -3,8 +3,8 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas, sentence } from "../../../shared/api/client";
-import { Loaded } from "../../parts/feedback";
-import { Page } from "../../parts/page";
+import { Loaded } from "../../../shared/parts/feedback";
+import { Page } from "../../../shared/parts/page";
 import { useRights } from "../../../shared/session";
 import { AuthorityPanel } from "./authority";
 import { InviteDialog, Invites } from "./invites";

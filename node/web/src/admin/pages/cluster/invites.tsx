@@ -4,11 +4,10 @@ import { QRCodeSVG } from "qrcode.react";
 import { type FormEvent, useEffect, useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
-import { when } from "../../format";
-import { fieldError } from "../../parts/accounts";
-import { Confirm, Empty, Loaded, ProblemAlert } from "../../parts/feedback";
-import { Listing } from "../../parts/listing";
-import { RemoveButton } from "../../parts/remove";
+import { when } from "../../../shared/format";
+import { Confirm, Empty, fieldError, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
+import { Listing } from "../../../shared/parts/listing";
+import { RemoveButton } from "../../../shared/parts/remove";
 import { useRights } from "../../../shared/session";
 import { LIVE } from "./cluster";
 

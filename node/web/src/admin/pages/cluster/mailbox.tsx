@@ -3,7 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
-import { Loaded } from "../../parts/feedback";
+import { Loaded } from "../../../shared/parts/feedback";
 import { OrderDialog } from "../../parts/order";
 import { type Cluster, LIVE, nodeName } from "./cluster";
 

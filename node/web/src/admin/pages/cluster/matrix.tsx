@@ -1,7 +1,7 @@
 import { Paper, Table, Text, Title } from "@mantine/core";
 
 import { sentence } from "../../../shared/api/client";
-import { Empty } from "../../parts/feedback";
+import { Empty } from "../../../shared/parts/feedback";
 import { type Cluster, nodeName } from "./cluster";
 
 /** A round trip as people read it. */

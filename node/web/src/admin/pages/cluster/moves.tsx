@@ -3,9 +3,9 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
-import { bytes, when } from "../../format";
-import { Empty, Loaded } from "../../parts/feedback";
-import { Listing } from "../../parts/listing";
+import { bytes, when } from "../../../shared/format";
+import { Empty, Loaded } from "../../../shared/parts/feedback";
+import { Listing } from "../../../shared/parts/listing";
 import { OrderDialog } from "../../parts/order";
 import { useRights } from "../../../shared/session";
 import { LIVE } from "./cluster";

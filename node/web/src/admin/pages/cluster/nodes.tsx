@@ -2,10 +2,10 @@ import { Badge, Button, Checkbox, Group, SimpleGrid, Stack, Text, TextInput } fr
 import { useState } from "react";
 
 import { type Schemas, sentence } from "../../../shared/api/client";
-import { bytes, span, when } from "../../format";
-import { Editor } from "../../parts/editor";
-import { Empty } from "../../parts/feedback";
-import { Listing } from "../../parts/listing";
+import { bytes, span, when } from "../../../shared/format";
+import { Editor } from "../../../shared/parts/editor";
+import { Empty } from "../../../shared/parts/feedback";
+import { Listing } from "../../../shared/parts/listing";
 import { type Order, OrderButton, OrderDialog } from "../../parts/order";
 import { useRights } from "../../../shared/session";
 import type { Cluster } from "./cluster";

@@ -2,10 +2,10 @@ import { Badge, Button, Group, NumberInput, Progress, Select, Stack, Text } from
 import { useState } from "react";
 
 import type { Schemas } from "../../../shared/api/client";
-import { bytes, when } from "../../format";
-import { Editor } from "../../parts/editor";
-import { Empty } from "../../parts/feedback";
-import { Listing } from "../../parts/listing";
+import { bytes, when } from "../../../shared/format";
+import { Editor } from "../../../shared/parts/editor";
+import { Empty } from "../../../shared/parts/feedback";
+import { Listing } from "../../../shared/parts/listing";
 import { type Order, OrderDialog } from "../../parts/order";
 import { useRights } from "../../../shared/session";
 import { type Cluster, nodeName } from "./cluster";

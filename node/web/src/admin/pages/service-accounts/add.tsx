@@ -3,9 +3,9 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
-import { fieldError } from "../../parts/accounts";
-import { Editor } from "../../parts/editor";
-import { ShownOnce } from "../../parts/once";
+import { fieldError } from "../../../shared/parts/feedback";
+import { Editor } from "../../../shared/parts/editor";
+import { ShownOnce } from "../../../shared/parts/once";
 import { type Chosen, People } from "../../parts/people";
 import { isComplete, LimitFields, limits, limitsInput } from "./limits";
 

@@ -3,8 +3,8 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
-import { Editor } from "../../parts/editor";
-import { RemoveButton } from "../../parts/remove";
+import { Editor } from "../../../shared/parts/editor";
+import { RemoveButton } from "../../../shared/parts/remove";
 import { useRights } from "../../../shared/session";
 import { isComplete, LimitFields, limits, limitsInput } from "./limits";
 

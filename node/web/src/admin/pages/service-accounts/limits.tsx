@@ -1,10 +1,11 @@
 import { MultiSelect, Radio, Stack, Textarea } from "@mantine/core";
 
 import type { Schemas } from "../../../shared/api/client";
-import { lines } from "../../format";
-import { fieldError, useDomains } from "../../parts/accounts";
+import { lines } from "../../../shared/format";
+import { useDomains } from "../../parts/accounts";
+import { fieldError } from "../../../shared/parts/feedback";
 import { type Chosen, People } from "../../parts/people";
-import { chosen, FOR_OTHERS, ServiceChoice, ticked } from "../../parts/services";
+import { chosen, FOR_OTHERS, ServiceChoice, ticked } from "../../../shared/parts/services";
 
 /** Whom a service account may act as, for what, and from where, as a form holds it. */
 export interface Limits {

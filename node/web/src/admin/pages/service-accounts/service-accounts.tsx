@@ -4,11 +4,11 @@ import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
-import { when } from "../../format";
-import { Empty, Loaded } from "../../parts/feedback";
-import { Listing } from "../../parts/listing";
-import { Page } from "../../parts/page";
-import { servicesLabel } from "../../parts/services";
+import { when } from "../../../shared/format";
+import { Empty, Loaded } from "../../../shared/parts/feedback";
+import { Listing } from "../../../shared/parts/listing";
+import { Page } from "../../../shared/parts/page";
+import { servicesLabel } from "../../../shared/parts/services";
 import { useRights } from "../../../shared/session";
 import { AddServiceAccount } from "./add";
 import { ChangeServiceAccount } from "./change";

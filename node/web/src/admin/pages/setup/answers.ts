@@ -1,7 +1,7 @@
 import type { SetupAnswers, SetupCheck, SetupDirectory, SetupDirectoryJoin, SetupJoin, SetupState } from "../../../shared/api/setup";
-import { lines } from "../../format";
+import { lines } from "../../../shared/format";
 import { type DirectoryForm, directoryInput, newDirectory } from "../../parts/directory";
-import { passwordProblem } from "../../parts/password";
+import { passwordProblem } from "../../../shared/parts/password";
 
 /** What a node can become. */
 export const CHOICES = ["new_domain", "join", "restore"] as const;

@@ -4,7 +4,7 @@ import { type FormEvent, useState } from "react";
 
 import { request } from "../../../shared/api/client";
 import type { SetupCode, SetupState } from "../../../shared/api/setup";
-import { ProblemAlert } from "../../parts/feedback";
+import { ProblemAlert } from "../../../shared/parts/feedback";
 
 /** Asks for the code that only the console shows: who has it stands in front of the machine. */
 export function CodeStep({ state, onOpened }: { state: SetupState; onOpened: () => void }) {

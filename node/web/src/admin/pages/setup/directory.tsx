@@ -4,9 +4,8 @@ import { useState } from "react";
 
 import { request } from "../../../shared/api/client";
 import type { SetupDirectory, SetupLook, SetupLookRequest, SetupPreview } from "../../../shared/api/setup";
-import { fieldError } from "../../parts/accounts";
 import { DirectoryFields, type DirectoryForm, directoryInput } from "../../parts/directory";
-import { ProblemAlert } from "../../parts/feedback";
+import { fieldError, ProblemAlert } from "../../../shared/parts/feedback";
 import { Preview } from "../../parts/preview";
 import { type Answers, type MembershipForm, toMembership } from "./answers";
 import type { StepProps } from "./wizard";

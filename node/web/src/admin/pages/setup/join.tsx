@@ -5,8 +5,8 @@ import { useEffect } from "react";
 
 import { request } from "../../../shared/api/client";
 import type { SetupCode, SetupJoinCode } from "../../../shared/api/setup";
-import { lines } from "../../format";
-import { fieldError } from "../../parts/accounts";
+import { lines } from "../../../shared/format";
+import { fieldError } from "../../../shared/parts/feedback";
 import { withHost } from "./answers";
 import type { StepProps } from "./wizard";
 

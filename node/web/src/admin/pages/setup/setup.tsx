@@ -6,8 +6,8 @@ import { useState } from "react";
 
 import { request } from "../../../shared/api/client";
 import type { SetupDone, SetupState } from "../../../shared/api/setup";
-import { ProblemAlert } from "../../parts/feedback";
-import { Footer } from "../../parts/footer";
+import { ProblemAlert } from "../../../shared/parts/feedback";
+import { Footer } from "../../../shared/parts/footer";
 import { Brand } from "../../parts/shell";
 import { CodeStep } from "./code";
 import { DoneStep } from "./done";

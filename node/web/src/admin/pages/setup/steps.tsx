@@ -4,9 +4,8 @@ import { useEffect } from "react";
 
 import { request, sentence } from "../../../shared/api/client";
 import type { SetupCheck } from "../../../shared/api/setup";
-import { fieldError } from "../../parts/accounts";
-import { ProblemAlert } from "../../parts/feedback";
-import { PasswordStrength } from "../../parts/password";
+import { fieldError, ProblemAlert } from "../../../shared/parts/feedback";
+import { PasswordStrength } from "../../../shared/parts/password";
 import { CHOICES, withDomain, withHost } from "./answers";
 import type { StepProps } from "./wizard";
 

@@ -4,7 +4,7 @@ import { type FormEvent, type ReactNode, useEffect, useRef, useState } from "rea
 
 import { Problem, request } from "../../../shared/api/client";
 import type { SetupAnswers, SetupDone, SetupJoin, SetupState } from "../../../shared/api/setup";
-import { ProblemAlert } from "../../parts/feedback";
+import { ProblemAlert } from "../../../shared/parts/feedback";
 import { AdministratorStep, ChecksStep, ChoiceStep, NamesStep, SummaryStep } from "./steps";
 import { type Answers, firstAnswers, missing, toApi, toJoin } from "./answers";
 import { DirectoryStep } from "./directory";

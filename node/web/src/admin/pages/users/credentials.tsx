@@ -2,10 +2,10 @@ import { Group, Stack, Text, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 
 import { api, type Schemas } from "../../../shared/api/client";
-import { AppPasswords } from "../../parts/app-passwords";
-import { Certificates } from "../../parts/certificates";
-import { Loaded } from "../../parts/feedback";
-import { RemoveButton } from "../../parts/remove";
+import { AppPasswords } from "../../../shared/parts/app-passwords";
+import { Certificates } from "../../../shared/parts/certificates";
+import { Loaded } from "../../../shared/parts/feedback";
+import { RemoveButton } from "../../../shared/parts/remove";
 
 /** What a user signs on with besides the password, as an administrator sees and ends it. */
 export function Credentials({ user }: { user: Schemas["UserView"] }) {

@@ -4,7 +4,7 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
 import { DirectoryFields, type DirectoryForm, directoryInput, newDirectory } from "../../parts/directory";
-import { Editor } from "../../parts/editor";
+import { Editor } from "../../../shared/parts/editor";
 
 /** Reads the users of a directory once, as tables. */
 export function FromDirectory({ take, close }: { take: (name: string, found: Schemas["DirectoryTable"]) => void; close: () => void }) {

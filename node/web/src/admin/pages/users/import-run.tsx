@@ -4,9 +4,9 @@ import { useBlocker } from "@tanstack/react-router";
 import { useState } from "react";
 
 import { api, type Schemas, sentence } from "../../../shared/api/client";
-import { saveText } from "../../format";
-import { Empty, ProblemAlert } from "../../parts/feedback";
-import { Listing, Pages } from "../../parts/listing";
+import { saveText } from "../../../shared/format";
+import { Empty, ProblemAlert } from "../../../shared/parts/feedback";
+import { Listing, Pages } from "../../../shared/parts/listing";
 
 type Row = Schemas["ImportRow"];
 

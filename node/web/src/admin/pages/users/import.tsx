@@ -4,8 +4,8 @@ import { useState } from "react";
 
 import { api, Problem, request, type Schemas } from "../../../shared/api/client";
 import { useDomains } from "../../parts/accounts";
-import { Empty, Loaded, ProblemAlert } from "../../parts/feedback";
-import { Page } from "../../parts/page";
+import { Empty, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
+import { Page } from "../../../shared/parts/page";
 import { useRights } from "../../../shared/session";
 import { FromDirectory } from "./import-directory";
 import { ImportRun, type Table } from "./import-run";

@@ -3,7 +3,7 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, Problem, request, type Schemas } from "../../../shared/api/client";
-import { ProblemAlert } from "../../parts/feedback";
+import { ProblemAlert } from "../../../shared/parts/feedback";
 
 /** Longer side of a photo in points, and what the node takes of it in bytes. */
 const SIDE = 400;

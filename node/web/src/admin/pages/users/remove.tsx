@@ -3,7 +3,7 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
 import { type Chosen, People } from "../../parts/people";
-import { RemoveButton } from "../../parts/remove";
+import { RemoveButton } from "../../../shared/parts/remove";
 
 type User = Schemas["UserView"];
 

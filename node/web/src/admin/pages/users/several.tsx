@@ -3,7 +3,7 @@ import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, Problem, type Schemas } from "../../../shared/api/client";
-import { Editor } from "../../parts/editor";
+import { Editor } from "../../../shared/parts/editor";
 import { type Chosen, People } from "../../parts/people";
 import { RIGHTS } from "../../../shared/session";
 

@@ -3,11 +3,10 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
-import { when } from "../../format";
-import { fieldError } from "../../parts/accounts";
-import { ProblemAlert } from "../../parts/feedback";
+import { when } from "../../../shared/format";
+import { fieldError, ProblemAlert } from "../../../shared/parts/feedback";
 import { LeaverMail } from "../../parts/leaver";
-import { PasswordStrength } from "../../parts/password";
+import { PasswordStrength } from "../../../shared/parts/password";
 import { Credentials } from "./credentials";
 
 type User = Schemas["UserView"];

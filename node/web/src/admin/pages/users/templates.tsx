@@ -3,14 +3,14 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
-import { bytes, lines } from "../../format";
-import { fieldError, useDomains } from "../../parts/accounts";
-import { Editor } from "../../parts/editor";
-import { Empty, Loaded } from "../../parts/feedback";
+import { bytes, lines } from "../../../shared/format";
+import { useDomains } from "../../parts/accounts";
+import { Editor } from "../../../shared/parts/editor";
+import { Empty, fieldError, Loaded } from "../../../shared/parts/feedback";
 import { GroupChoice } from "../../parts/group-choice";
-import { Listing } from "../../parts/listing";
-import { Page } from "../../parts/page";
-import { RemoveButton } from "../../parts/remove";
+import { Listing } from "../../../shared/parts/listing";
+import { Page } from "../../../shared/parts/page";
+import { RemoveButton } from "../../../shared/parts/remove";
 import { RIGHTS, rightsLabel, useRights } from "../../../shared/session";
 
 type Template = Schemas["TemplateView"];

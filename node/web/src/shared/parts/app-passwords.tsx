@@ -2,9 +2,9 @@ import { Button, Group, Paper, Stack, Text, TextInput } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
-import type { Schemas } from "../../shared/api/client";
+import type { Schemas } from "../api/client";
 import { when } from "../format";
-import { fieldError } from "./accounts";
+import { fieldError } from "./feedback";
 import { Editor } from "./editor";
 import { ShownOnce } from "./once";
 import { noProof, type Proof, ProofFields } from "./proof";

@@ -2,7 +2,7 @@ import { Button, Center, Paper, Text } from "@mantine/core";
 import { QRCodeSVG } from "qrcode.react";
 import { useState } from "react";
 
-import { Editor } from "../../parts/editor";
+import { Editor } from "../parts/editor";
 
 /** The profile for Apple's devices, and the way to it for one that lies beside the computer. */
 export function Devices() {

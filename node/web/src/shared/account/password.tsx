@@ -2,12 +2,11 @@ import { Alert, Button, Group, Paper, PasswordInput, Stack, Text, TextInput, Tit
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type FormEvent, useState } from "react";
 
-import { api, type Schemas } from "../../../shared/api/client";
-import { when } from "../../format";
-import { fieldError } from "../../parts/accounts";
-import { Loaded, ProblemAlert } from "../../parts/feedback";
-import { isReady, NewPasswordFields, noNewPassword } from "../../parts/new-password";
-import { wantsCode } from "../../parts/proof";
+import { api, type Schemas } from "../api/client";
+import { when } from "../format";
+import { fieldError, Loaded, ProblemAlert } from "../parts/feedback";
+import { isReady, NewPasswordFields, noNewPassword } from "../parts/new-password";
+import { wantsCode } from "../parts/proof";
 
 type Own = Schemas["OwnPasswordView"];
 

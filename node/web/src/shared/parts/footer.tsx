@@ -1,7 +1,7 @@
 import { Anchor, Group, Text } from "@mantine/core";
 import { Link } from "@tanstack/react-router";
 
-import { useSession } from "../../shared/session";
+import { useSession } from "../session";
 
 /** Below every page: version, licence, and where the source is (AGPL, section 13). */
 export function Footer() {

@@ -1,4 +1,4 @@
-import { Problem } from "../shared/api/client";
+import { Problem } from "./api/client";
 
 /** The certificates in a file, as PEM. Keys that stand beside them stay on this computer; Windows saves certificates in DER. */
 export async function certificates(file: File): Promise<string> {

@@ -1,9 +1,9 @@
 import { Checkbox, Paper, SimpleGrid, Stack, Text, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 
-import { api } from "../../../shared/api/client";
-import { ProblemAlert } from "../../parts/feedback";
-import { useChange } from "../../parts/sharing/home";
+import { api } from "../api/client";
+import { ProblemAlert } from "../parts/feedback";
+import { useChange } from "../parts/sharing/home";
 
 /** Rooms and things that the user may book: whose calendars the own programs show. */
 export function Rooms() {

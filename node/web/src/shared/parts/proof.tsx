@@ -1,7 +1,7 @@
 import { PasswordInput, TextInput } from "@mantine/core";
 
-import { Problem } from "../../shared/api/client";
-import { fieldError } from "./accounts";
+import { Problem } from "../api/client";
+import { fieldError } from "./feedback";
 
 /** What shows that the owner of the account sits in front of the browser. */
 export interface Proof {

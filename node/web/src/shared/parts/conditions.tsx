@@ -1,6 +1,6 @@
 import { Button, CloseButton, Group, SegmentedControl, Select, Stack, TextInput } from "@mantine/core";
 
-import type { Schemas } from "../../shared/api/client";
+import type { Schemas } from "../api/client";
 
 export type Condition = Schemas["Condition"];
 

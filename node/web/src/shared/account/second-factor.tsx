@@ -3,11 +3,11 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { QRCodeSVG } from "qrcode.react";
 import { useState } from "react";
 
-import { api, type Schemas } from "../../../shared/api/client";
-import { fieldError } from "../../parts/accounts";
-import { Editor } from "../../parts/editor";
-import { ShownOnce } from "../../parts/once";
-import { noProof, ProofFields } from "../../parts/proof";
+import { api, type Schemas } from "../api/client";
+import { fieldError } from "../parts/feedback";
+import { Editor } from "../parts/editor";
+import { ShownOnce } from "../parts/once";
+import { noProof, ProofFields } from "../parts/proof";
 
 /** Below so many recovery codes new ones are worth a thought. */
 const FEW = 4;

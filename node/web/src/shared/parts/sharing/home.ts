@@ -1,6 +1,6 @@
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 
-import { request, type Schemas } from "../../../shared/api/client";
+import { request, type Schemas } from "../../api/client";
 
 /** Whose folders: the own ones, or, for an administrator, those of a user. Both have the same operations below this path. */
 export type Home = "/session" | `/users/${string}`;

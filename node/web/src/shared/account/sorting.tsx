@@ -2,7 +2,7 @@ import { Alert, Badge, Button, Checkbox, CloseButton, Code, Group, Paper, Select
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
-import { api, type Schemas } from "../../shared/api/client";
+import { api, type Schemas } from "../api/client";
 import { Conditions, inWords, NEW_CONDITION } from "../parts/conditions";
 import { Editor } from "../parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../parts/feedback";

@@ -2,10 +2,9 @@ import { Button, Checkbox, Group, Paper, Select, Stack, Text, TextInput, Title }
 import { useQuery } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
-import { api, request, type Schemas } from "../../../shared/api/client";
-import { fieldError } from "../accounts";
+import { api, request, type Schemas } from "../../api/client";
 import { Editor } from "../editor";
-import { Loaded, ProblemAlert } from "../feedback";
+import { fieldError, Loaded, ProblemAlert } from "../feedback";
 import { Listing } from "../listing";
 import { Address, CalendarEditor } from "./calendar";
 import { type Home, OWN, sharedWith, useChange } from "./home";

@@ -1,7 +1,7 @@
 import { Button, Group, Paper, Select, Stack, Text, TextInput } from "@mantine/core";
 import { type ReactNode, useState } from "react";
 
-import { request, type Schemas } from "../../../shared/api/client";
+import { request, type Schemas } from "../../api/client";
 import { ProblemAlert } from "../feedback";
 import { type Home, useChange } from "./home";
 

@@ -2,7 +2,7 @@ import { Button, Group, Paper, SimpleGrid, Stack, Text, Textarea, Title } from "
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
-import type { Schemas } from "../../shared/api/client";
+import type { Schemas } from "../api/client";
 import { lines } from "../format";
 import { Loaded, ProblemAlert } from "./feedback";
 

@@ -2,10 +2,10 @@ import { Button, FileButton, Group, Input, Paper, Stack, Text, TextInput } from 
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
-import type { Schemas } from "../../shared/api/client";
+import type { Schemas } from "../api/client";
 import { when } from "../format";
 import { certificates } from "../pem";
-import { fieldError } from "./accounts";
+import { fieldError } from "./feedback";
 import { Editor } from "./editor";
 import { noProof, type Proof, ProofFields } from "./proof";
 import { RemoveButton } from "./remove";

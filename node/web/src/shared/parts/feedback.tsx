@@ -1,7 +1,7 @@
 import { Alert, Button, Center, Group, Loader, Modal, Paper, Stack, Text } from "@mantine/core";
 import type { ReactNode } from "react";
 
-import { Problem } from "../../shared/api/client";
+import { Problem } from "../api/client";
 
 /** An error in words, with what to do. Announced by screen readers. */
 export function ProblemAlert({ error }: { error: unknown }) {
@@ -12,6 +12,12 @@ export function ProblemAlert({ error }: { error: unknown }) {
       {problem.remedy}
     </Alert>
   );
+}
+
+/** The message of a problem beside the field that it is about. */
+export function fieldError(error: unknown, field: string): string | undefined {
+  const problem = error as Problem | null;
+  return problem?.field === field ? problem.message : undefined;
 }
 
 /** Waits for a query and shows its error, or its content. */

@@ -1,10 +1,9 @@
 import { Button, Group, Paper, Stack, Text, TextInput, Title } from "@mantine/core";
 import { useState } from "react";
 
-import { request, type Schemas } from "../../../shared/api/client";
-import { fieldError } from "../accounts";
+import { request, type Schemas } from "../../api/client";
 import { Editor } from "../editor";
-import { Loaded } from "../feedback";
+import { fieldError, Loaded } from "../feedback";
 import { Listing } from "../listing";
 import { RemoveButton } from "../remove";
 import { type Home, sharedWith, useChange, useMailFolders } from "./home";

@@ -1,6 +1,6 @@
-import { Page } from "../../parts/page";
-import { OWN } from "../../parts/sharing/home";
-import { MailFolders } from "../../parts/sharing/mail-folders";
+import { Page } from "../parts/page";
+import { OWN } from "../parts/sharing/home";
+import { MailFolders } from "../parts/sharing/mail-folders";
 
 export function SharingPage() {
   return (

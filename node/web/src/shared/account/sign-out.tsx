@@ -3,9 +3,9 @@ import { useMutation } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 
-import { api } from "../../../shared/api/client";
-import { Confirm } from "../../parts/feedback";
-import { useSessionChange } from "../../../shared/session";
+import { api } from "../api/client";
+import { Confirm } from "../parts/feedback";
+import { useSessionChange } from "../session";
 
 /** For a lost device, or a browser that was left open. */
 export function SignOutEverywhere() {

@@ -1,10 +1,9 @@
 import { Alert, Button, Checkbox, Code, CopyButton, FileButton, Group, Stack, Text, TextInput } from "@mantine/core";
 import { useRef, useState } from "react";
 
-import { request, type Schemas } from "../../../shared/api/client";
-import { fieldError } from "../accounts";
+import { request, type Schemas } from "../../api/client";
 import { Editor } from "../editor";
-import { ProblemAlert } from "../feedback";
+import { fieldError, ProblemAlert } from "../feedback";
 import { RemoveButton } from "../remove";
 import { type Home, useChange } from "./home";
 import { Shares } from "./shares";
