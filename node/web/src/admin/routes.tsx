@@ -2,7 +2,7 @@ import { createRootRoute, createRoute, createRouter, Outlet } from "@tanstack/re
 
 import { Shell } from "./parts/shell";
 import { AccessPage } from "./pages/access";
-import { AccountPage } from "../shared/account/account";
+import { AccountPage } from "./pages/account";
 import { SharingPage } from "../shared/account/sharing";
 import { AliasesPage } from "./pages/aliases";
 import { AuditPage } from "./pages/audit";

@@ -1,3 +1,5 @@
+import { locale } from "./language";
+
 /** Bytes as people read them. */
 export function bytes(count: number | null | undefined): string {
   if (count === null || count === undefined) return "—";
@@ -13,7 +15,7 @@ export function bytes(count: number | null | undefined): string {
 
 /** A moment in the language and zone of the browser. */
 export function when(milliseconds: number): string {
-  return new Date(milliseconds).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
+  return new Date(milliseconds).toLocaleString(locale, { dateStyle: "medium", timeStyle: "medium" });
 }
 
 /** A span of time in its two largest units. */

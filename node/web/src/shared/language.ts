@@ -13,11 +13,11 @@ export const LANGUAGES = [...new Set(["en", ...Object.keys(FILES).map(codeOf)])]
 /** The language of the texts. */
 export let language = "en";
 /** For `Intl`: how dates and numbers are written. */
-export let locale = "en";
+export let locale = navigator.language;
 
 let words: Words = {};
 
-/** Takes the first of the wishes that there are texts for. Called once, before anything is drawn: so `t` is not used at the top of a module. */
+/** Takes the first of the wishes that there are texts for. Called once, before anything is drawn or loaded later: the first screen has no `t` at the top of a module. */
 export async function chooseLanguage(wishes: readonly (string | undefined)[], formats?: string) {
   const base = (tag: string) => tag.toLowerCase().split("-")[0];
   const tags = wishes.filter((tag): tag is string => !!tag);

@@ -1,6 +1,7 @@
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 
 import { api, Problem, type Schemas } from "./api/client";
+import { t } from "./language";
 
 export type WhoAmI = Schemas["WhoAmI"];
 
@@ -40,13 +41,8 @@ export function useSessionChange() {
   };
 }
 
-export const RIGHTS: { value: WhoAmI["rights"]; label: string }[] = [
-  { value: "none", label: "None" },
-  { value: "own_domain", label: "Accounts of the own domain" },
-  { value: "read_only", label: "Everything, reading only" },
-  { value: "full", label: "Everything" },
-];
-
 export function rightsLabel(rights: WhoAmI["rights"]): string {
-  return RIGHTS.find((one) => one.value === rights)?.label ?? rights;
+  return { none: t("None|rights"), own_domain: t("Accounts of the own domain"), read_only: t("Everything, reading only"), full: t("Everything") }[rights];
 }
+
+export const RIGHTS = (["none", "own_domain", "read_only", "full"] as const).map((value) => ({ value, label: rightsLabel(value) }));

@@ -1,5 +1,40 @@
 import "../more-styles";
+import "../../shared/style.css";
+import "./settings.css";
+
+import { useLocation, useNavigate } from "@tanstack/react-router";
+import type { MouseEvent } from "react";
+
+import { AccountPage } from "../../shared/account/account";
+import { SharingPage } from "../../shared/account/sharing";
+import { SortingPage } from "../../shared/account/sorting";
+import { t } from "../../shared/language";
+import { GeneralPage } from "./general";
+
+const PARTS = [
+  { path: "/settings", label: t("General"), page: <GeneralPage /> },
+  { path: "/settings/rules", label: t("Rules and out of office"), page: <SortingPage /> },
+  { path: "/settings/sharing", label: t("Shared mail and deputies"), page: <SharingPage /> },
+  { path: "/settings/account", label: t("Your account"), page: <AccountPage signedOff={() => location.assign("/")} /> },
+];
 
 export default function SettingsPage() {
-  return null;
+  const { pathname } = useLocation();
+  const navigate = useNavigate();
+  const shown = PARTS.find(({ path }) => path === pathname) ?? PARTS[0];
+  const go = (event: MouseEvent, href: string) => {
+    if (event.ctrlKey || event.metaKey) return;
+    event.preventDefault();
+    void navigate({ href });
+  };
+  return (
+    <div className="settings">
+      <nav aria-label={t("Settings")}>
+        {PARTS.map(({ path, label }) => (
+          <a key={path} href={path} aria-current={path === shown.path ? "page" : undefined} onClick={(event) => go(event, path)}>{label}</a>
+        ))}
+      </nav>
+      <div className="settings-page">{shown.page}</div>
+    </div>
+  );
 }

@@ -1,8 +1,9 @@
-import { Anchor, Paper, SimpleGrid, Stack, Text, Title } from "@mantine/core";
+import { Paper, SimpleGrid, Stack, Text, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { Link } from "@tanstack/react-router";
+import type { ReactNode } from "react";
 
 import { api } from "../api/client";
+import { t } from "../language";
 import { AppPasswords } from "../parts/app-passwords";
 import { Certificates } from "../parts/certificates";
 import { Empty, Loaded } from "../parts/feedback";
@@ -17,19 +18,19 @@ import { Rooms } from "./rooms";
 import { SecondFactor } from "./second-factor";
 import { SignOutEverywhere } from "./sign-out";
 
-export function AccountPage() {
+/** `signedOff` leads to the sign-on of the program that shows the page. */
+export function AccountPage({ signedOff, about }: { signedOff: () => unknown; about?: ReactNode }) {
   const session = useSession().data;
   const failures = useQuery({ queryKey: ["own-failures"], queryFn: () => api("get", "/session/failures") });
   if (!session) return null;
   const facts: [string, string][] = [
-    ["Login name", session.name],
-    ["Mail address", session.mail || "—"],
-    ["Signed on by", session.mechanism],
-    ["May administer", rightsLabel(session.rights)],
+    [t("Login name"), session.name],
+    [t("Mail address"), session.mail || "—"],
+    [t("Signed on by"), session.mechanism],
+    [t("May administer"), rightsLabel(session.rights)],
   ];
   return (
-    <Page title="Your account" actions={<SignOutEverywhere />}
-      about={<><Anchor component={Link} to="/sorting">Mail rules and out of office</Anchor> · <Anchor component={Link} to="/sharing">Shared mail and deputies</Anchor></>}>
+    <Page title={t("Your account")} actions={<SignOutEverywhere signedOff={signedOff} />} about={about}>
       <Paper withBorder p="md">
         <SimpleGrid cols={{ base: 1, xs: 2, sm: 4 }}>
           {facts.map(([label, value]) => (
@@ -41,9 +42,9 @@ export function AccountPage() {
       <Rooms />
       <Credentials session={session} />
       <Stack gap="xs">
-        <Title order={2} size="h4">Failed sign-ons with your name</Title>
+        <Title order={2} size="h4">{t("Failed sign-ons with your name")}</Title>
         <Loaded query={failures}>
-          {(found) => found.length === 0 ? <Empty title="There were none" /> : <Failures failures={found} />}
+          {(found) => found.length === 0 ? <Empty title={t("There were none")} /> : <Failures failures={found} />}
         </Loaded>
       </Stack>
     </Page>
@@ -62,8 +63,8 @@ function Credentials({ session }: { session: WhoAmI }) {
       <Stack gap="lg">
         <Paper withBorder p="md">
           <Stack gap="xs">
-            <Title order={2} size="h4">Application passwords</Title>
-            <Text size="sm">A mail program or a device gets a password of its own, so that it need not know yours. You can revoke each by itself.</Text>
+            <Title order={2} size="h4">{t("Application passwords")}</Title>
+            <Text size="sm">{t("A mail program or a device gets a password of its own, so that it need not know yours. You can revoke each by itself.")}</Text>
             <Loaded query={credentials}>
               {(found) => (
                 <AppPasswords passwords={found.app_passwords} login={session.mail || session.name} proof={{ code: found.totp }}
@@ -86,8 +87,8 @@ function OwnCertificates({ code }: { code: boolean }) {
   return (
     <Paper withBorder p="md">
       <Stack gap="xs">
-        <Title order={2} size="h4">Certificates</Title>
-        <Text size="sm">A mail program or a device can sign on with a certificate in place of a password.</Text>
+        <Title order={2} size="h4">{t("Certificates")}</Title>
+        <Text size="sm">{t("A mail program or a device can sign on with a certificate in place of a password.")}</Text>
         <Certificates certificates={found.data.certificates} proof={{ code }} add={(body) => api("post", "/session/certificates", { body })}
           remove={(certificate) => api("delete", "/session/certificates", { query: { certificate } })} />
       </Stack>

@@ -2,6 +2,7 @@ import { Button, Center, Paper, Text } from "@mantine/core";
 import { QRCodeSVG } from "qrcode.react";
 import { useState } from "react";
 
+import { t } from "../language";
 import { Editor } from "../parts/editor";
 
 /** The profile for Apple's devices, and the way to it for one that lies beside the computer. */
@@ -11,11 +12,11 @@ export function Devices() {
   const host = location.port === "4040" ? location.hostname : location.host;
   return (
     <>
-      <Button component="a" href="/api/v1/session/apple-profile" variant="default">Set up iPhone, iPad or Mac</Button>
-      <Button variant="default" onClick={() => setShown(true)}>QR code</Button>
-      <Editor title="Set up a phone" opened={shown} onClose={() => setShown(false)}>
-        <Center><Paper p="xs" bg="white"><QRCodeSVG value={`https://${host}/account`} size={208} level="M" title="The address of this page as a picture to scan" /></Paper></Center>
-        <Text size="sm">Point the camera at it, sign on, and choose “Set up iPhone, iPad or Mac”. The picture has no password.</Text>
+      <Button component="a" href="/api/v1/session/apple-profile" variant="default">{t("Set up iPhone, iPad or Mac")}</Button>
+      <Button variant="default" onClick={() => setShown(true)}>{t("QR code")}</Button>
+      <Editor title={t("Set up a phone")} opened={shown} onClose={() => setShown(false)}>
+        <Center><Paper p="xs" bg="white"><QRCodeSVG value={`https://${host}/account`} size={208} level="M" title={t("The address of this page as a picture to scan")} /></Paper></Center>
+        <Text size="sm">{t("Point the camera at it, sign on, and choose “Set up iPhone, iPad or Mac”. The picture has no password.")}</Text>
       </Editor>
     </>
   );

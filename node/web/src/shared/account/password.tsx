@@ -4,6 +4,7 @@ import { type FormEvent, useState } from "react";
 
 import { api, type Schemas } from "../api/client";
 import { when } from "../format";
+import { t } from "../language";
 import { fieldError, Loaded, ProblemAlert } from "../parts/feedback";
 import { isReady, NewPasswordFields, noNewPassword } from "../parts/new-password";
 import { wantsCode } from "../parts/proof";
@@ -16,11 +17,11 @@ export function ChangePassword({ name }: { name: string }) {
   return (
     <Paper withBorder p="md">
       <Stack>
-        <Title order={2} size="h4">Change your password</Title>
+        <Title order={2} size="h4">{t("Change your password")}</Title>
         <Loaded query={own}>
           {(found) => found.can_change
             ? <Form name={name} own={found} />
-            : <Text size="sm">Your password lives in the company’s directory. Change it at a computer of the domain, or ask your administrator.</Text>}
+            : <Text size="sm">{t("Your password lives in the company’s directory. Change it at a computer of the domain, or ask your administrator.")}</Text>}
         </Loaded>
       </Stack>
     </Paper>
@@ -29,9 +30,9 @@ export function ChangePassword({ name }: { name: string }) {
 
 function about(own: Own): string {
   const parts = [
-    own.in_directory ? "It is the password of your computer, too." : "",
-    own.changed ? `Set ${when(own.changed)}.` : "",
-    own.expires ? `To be changed before ${when(own.expires)}.` : "",
+    own.in_directory ? t("It is the password of your computer, too.") : "",
+    own.changed ? t("Set {time}.", { time: when(own.changed) }) : "",
+    own.expires ? t("To be changed before {time}.", { time: when(own.expires) }) : "",
   ];
   return parts.filter(Boolean).join(" ");
 }
@@ -64,16 +65,16 @@ function Form({ name, own }: { name: string; own: Own }) {
     <form onSubmit={submit}>
       <Stack>
         {about(own) && <Text size="sm" c="dimmed">{about(own)}</Text>}
-        <PasswordInput label="Password until now" value={old} onChange={(e) => setOld(e.currentTarget.value)} autoComplete="current-password"
+        <PasswordInput label={t("Password until now")} value={old} onChange={(e) => setOld(e.currentTarget.value)} autoComplete="current-password"
           error={wantsCode(change.error) ? undefined : fieldError(change.error, "old")} />
         <NewPasswordFields password={password} set={setPassword} name={name} rules={own.rules} inDirectory={own.in_directory} error={fieldError(change.error, "new")} />
         {asksForCode && (
-          <TextInput label="Code of your authenticator, or a recovery code" value={code} onChange={(e) => setCode(e.currentTarget.value)}
+          <TextInput label={t("Code of your authenticator, or a recovery code")} value={code} onChange={(e) => setCode(e.currentTarget.value)}
             autoComplete="one-time-code" autoCapitalize="none" spellCheck={false} />
         )}
         <ProblemAlert error={change.error} />
-        {change.isSuccess && <Alert color="green" variant="light" role="status" title="Your password is changed" />}
-        <Group><Button type="submit" loading={change.isPending} disabled={!ready}>Change</Button></Group>
+        {change.isSuccess && <Alert color="green" variant="light" role="status" title={t("Your password is changed")} />}
+        <Group><Button type="submit" loading={change.isPending} disabled={!ready}>{t("Change")}</Button></Group>
       </Stack>
     </form>
   );

@@ -2,6 +2,7 @@ import { Checkbox, Paper, SimpleGrid, Stack, Text, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 
 import { api } from "../api/client";
+import { t } from "../language";
 import { ProblemAlert } from "../parts/feedback";
 import { useChange } from "../parts/sharing/home";
 
@@ -14,11 +15,11 @@ export function Rooms() {
   return (
     <Paper withBorder p="md">
       <Stack gap="xs">
-        <Title order={2} size="h4">Rooms and equipment</Title>
-        <Text size="sm">You book them by inviting them. Your programs show the calendars of those that you tick.</Text>
+        <Title order={2} size="h4">{t("Rooms and equipment")}</Title>
+        <Text size="sm">{t("You book them by inviting them. Your programs show the calendars of those that you tick.")}</Text>
         <SimpleGrid cols={{ base: 1, xs: 2, sm: 4 }}>
           {rooms.map(({ room, subscribed, managed }) => (
-            <Checkbox key={room.id} label={room.name} checked={subscribed} disabled={managed} description={managed ? "You look after it" : undefined}
+            <Checkbox key={room.id} label={room.name} checked={subscribed} disabled={managed} description={managed ? t("You look after it") : undefined}
               onChange={(e) => show.mutate({ owner: room.id, subscribed: e.currentTarget.checked })} />
           ))}
         </SimpleGrid>

@@ -4,6 +4,7 @@ import { QRCodeSVG } from "qrcode.react";
 import { useState } from "react";
 
 import { api, type Schemas } from "../api/client";
+import { plural, t } from "../language";
 import { fieldError } from "../parts/feedback";
 import { Editor } from "../parts/editor";
 import { ShownOnce } from "../parts/once";
@@ -20,21 +21,21 @@ export function SecondFactor({ state }: { state: Schemas["CredentialsView"] }) {
     <Paper withBorder p="md">
       <Stack gap="xs">
         <Group justify="space-between">
-          <Title order={2} size="h4">Second factor</Title>
-          <Badge color={state.totp ? "green" : "gray"} variant="light">{state.totp ? "on" : "off"}</Badge>
+          <Title order={2} size="h4">{t("Second factor")}</Title>
+          <Badge color={state.totp ? "green" : "gray"} variant="light">{state.totp ? t("on") : t("off")}</Badge>
         </Group>
         {state.totp ? (
           <Text size="sm">
-            These pages ask for the code of your authenticator. {state.recovery_codes} recovery codes are left.
-            {state.recovery_codes < FEW && " For new ones, turn it off and on again."}
+            {t("These pages ask for the code of your authenticator.")} {plural(state.recovery_codes, "{n} recovery code is left.", "{n} recovery codes are left.")}
+            {state.recovery_codes < FEW && ` ${t("For new ones, turn it off and on again.")}`}
           </Text>
         ) : (
-          <Text size="sm">With it, a stolen password is not enough: these pages also ask for a code that your telephone shows. Mail programs then need application passwords.</Text>
+          <Text size="sm">{t("With it, a stolen password is not enough: these pages also ask for a code that your telephone shows. Mail programs then need application passwords.")}</Text>
         )}
         <Group>
           {state.totp
-            ? <Button variant="default" onClick={() => setDialog("off")}>Turn it off</Button>
-            : <Button variant="default" onClick={() => setDialog("on")}>Turn it on</Button>}
+            ? <Button variant="default" onClick={() => setDialog("off")}>{t("Turn it off")}</Button>
+            : <Button variant="default" onClick={() => setDialog("on")}>{t("Turn it on")}</Button>}
         </Group>
       </Stack>
       {dialog === "on" && <TurnOn close={close} />}
@@ -55,25 +56,25 @@ function TurnOn({ close }: { close: () => void }) {
   });
   if (confirm.data) {
     return (
-      <Editor title="The second factor is on" opened onClose={close} keep>
-        <ShownOnce label="Recovery codes" value={confirm.data.recovery_codes.join("\n")} file="posthouse-recovery-codes.txt"
-          about="Each of them works once in place of a code, if the telephone is lost. Print them, or keep them where you keep passwords." />
-        <Text size="sm">Your sessions in other browsers have ended.</Text>
+      <Editor title={t("The second factor is on")} opened onClose={close} keep>
+        <ShownOnce label={t("Recovery codes")} value={confirm.data.recovery_codes.join("\n")} file="posthouse-recovery-codes.txt"
+          about={t("Each of them works once in place of a code, if the telephone is lost. Print them, or keep them where you keep passwords.")} />
+        <Text size="sm">{t("Your sessions in other browsers have ended.")}</Text>
       </Editor>
     );
   }
   if (begin.data) {
     return (
-      <Editor title="Turn the second factor on" opened onClose={close} busy={confirm.isPending} error={confirm.error} save="Turn it on" onSave={() => confirm.mutate()}>
+      <Editor title={t("Turn the second factor on")} opened onClose={close} busy={confirm.isPending} error={confirm.error} save={t("Turn it on")} onSave={() => confirm.mutate()}>
         <Key made={begin.data} />
-        <TextInput label="Code that the telephone shows now" value={code} onChange={(e) => setCode(e.currentTarget.value)} inputMode="numeric" required withAsterisk={false}
+        <TextInput label={t("Code that the telephone shows now")} value={code} onChange={(e) => setCode(e.currentTarget.value)} inputMode="numeric" required withAsterisk={false}
           autoComplete="one-time-code" error={fieldError(confirm.error, "code")} data-autofocus />
       </Editor>
     );
   }
   return (
-    <Editor title="Turn the second factor on" opened onClose={close} busy={begin.isPending} error={begin.error} save="Continue" onSave={() => begin.mutate()}>
-      <Text size="sm">You need an authenticator on your telephone, such as Aegis, Google Authenticator or that of your password manager.</Text>
+    <Editor title={t("Turn the second factor on")} opened onClose={close} busy={begin.isPending} error={begin.error} save={t("Continue")} onSave={() => begin.mutate()}>
+      <Text size="sm">{t("You need an authenticator on your telephone, such as Aegis, Google Authenticator or that of your password manager.")}</Text>
       <ProofFields proof={proof} set={setProof} withCode={false} error={begin.error} />
     </Editor>
   );
@@ -83,13 +84,13 @@ function TurnOn({ close }: { close: () => void }) {
 function Key({ made }: { made: Schemas["NewTotpView"] }) {
   return (
     <Group align="flex-start" wrap="wrap">
-      <Paper p="xs" bg="white"><QRCodeSVG value={made.uri} size={192} level="M" title="The key as a picture to scan" /></Paper>
+      <Paper p="xs" bg="white"><QRCodeSVG value={made.uri} size={192} level="M" title={t("The key as a picture to scan")} /></Paper>
       <Stack gap="xs" flex={1} miw={220}>
-        <Text size="sm">Scan this with the authenticator, or type the key into it:</Text>
-        <Code block className="pre" aria-label="Key">{made.secret.match(/.{1,4}/g)?.join(" ")}</Code>
+        <Text size="sm">{t("Scan this with the authenticator, or type the key into it:")}</Text>
+        <Code block className="pre" aria-label={t("Key")}>{made.secret.match(/.{1,4}/g)?.join(" ")}</Code>
         <Group>
           <CopyButton value={made.secret}>
-            {({ copied, copy }) => <Button size="xs" variant="default" onClick={copy}>{copied ? "Copied" : "Copy the key"}</Button>}
+            {({ copied, copy }) => <Button size="xs" variant="default" onClick={copy}>{copied ? t("Copied") : t("Copy the key")}</Button>}
           </CopyButton>
         </Group>
       </Stack>
@@ -109,8 +110,8 @@ function TurnOff({ close }: { close: () => void }) {
     onError: () => setProof({ ...proof, code: "" }),
   });
   return (
-    <Editor title="Turn the second factor off" opened onClose={close} busy={off.isPending} error={off.error} save="Turn it off" onSave={() => off.mutate()}>
-      <Text size="sm">The password alone is then enough for these pages. The recovery codes are worth nothing any more.</Text>
+    <Editor title={t("Turn the second factor off")} opened onClose={close} busy={off.isPending} error={off.error} save={t("Turn it off")} onSave={() => off.mutate()}>
+      <Text size="sm">{t("The password alone is then enough for these pages. The recovery codes are worth nothing any more.")}</Text>
       <ProofFields proof={proof} set={setProof} withCode error={off.error} />
     </Editor>
   );

@@ -3,6 +3,8 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../api/client";
+import { appearance } from "../appearance";
+import { t } from "../language";
 import { Conditions, inWords, NEW_CONDITION } from "../parts/conditions";
 import { Editor } from "../parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../parts/feedback";
@@ -16,12 +18,12 @@ type Away = Schemas["Away"];
 type Action = Schemas["Action"];
 
 const ACTIONS: { value: Action["do"]; label: string; asks?: string }[] = [
-  { value: "move", label: "Move it into a folder", asks: "Folder" },
-  { value: "copy", label: "Copy it into a folder", asks: "Folder" },
-  { value: "read", label: "Mark it as read" },
-  { value: "flag", label: "Mark it as important" },
-  { value: "forward", label: "Send it to another address as well", asks: "Address" },
-  { value: "delete", label: "Delete it" },
+  { value: "move", label: t("Move it into a folder"), asks: t("Folder") },
+  { value: "copy", label: t("Copy it into a folder"), asks: t("Folder") },
+  { value: "read", label: t("Mark it as read") },
+  { value: "flag", label: t("Mark it as important") },
+  { value: "forward", label: t("Send it to another address as well"), asks: t("Address") },
+  { value: "delete", label: t("Delete it") },
 ];
 
 export function SortingPage() {
@@ -32,22 +34,24 @@ export function SortingPage() {
     onSuccess: (saved) => queries.setQueryData(["own-rules"], saved),
   });
   return (
-    <Page title="Mail rules" about="They work on the server: also while your computer is off.">
+    <Page title={t("Mail rules")} about={t("They work on the server: also while your computer is off.")}>
       <Loaded query={sorting}>
         {(found) => (
           <Stack gap="lg">
             {found.by_hand && (
-              <Alert color="yellow" variant="light" title={`The script ${found.by_hand} is in use, which was written by hand`}>
-                <Stack gap="xs"><Text size="sm">What you save here takes its place. It stays stored under its name.</Text><Code block className="wrap">{found.text}</Code></Stack>
+              <Alert color="yellow" variant="light" title={t("The script {name} is in use, which was written by hand", { name: found.by_hand })}>
+                <Stack gap="xs"><Text size="sm">{t("What you save here takes its place. It stays stored under its name.")}</Text><Code block className="wrap">{found.text}</Code></Stack>
               </Alert>
             )}
             <AwayForm key={JSON.stringify(found.rules.away)} before={found.rules.away ?? {}} busy={save.isPending} error={save.error} save={(away) => save.mutate({ ...found.rules, away })} />
-            <RuleList rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules) => save.mutateAsync({ ...found.rules, rules })} />
+            {appearance().allow?.rules !== false && (
+              <RuleList rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules) => save.mutateAsync({ ...found.rules, rules })} />
+            )}
           </Stack>
         )}
       </Loaded>
       <Senders of="own" load={() => api("get", "/session/senders")} save={(body) => api("put", "/session/senders", { body })}
-        text="Only for you: unwanted mail goes into your Junk, wanted mail never does. Moving a message into Junk or out of it teaches the server, too." />
+        text={t("Only for you: unwanted mail goes into your Junk, wanted mail never does. Moving a message into Junk or out of it teaches the server, too.")} />
     </Page>
   );
 }
@@ -60,29 +64,29 @@ function AwayForm(props: { before: Away; busy: boolean; error: unknown; save: (a
     <Paper withBorder p="md">
       <Stack>
         <Group justify="space-between">
-          <Title order={2} size="h4">Out of office</Title>
-          <Switch label="Answer for me" checked={away.enabled ?? false} onChange={(e) => change({ enabled: e.currentTarget.checked })} />
+          <Title order={2} size="h4">{t("Out of office")}</Title>
+          <Switch label={t("Answer for me")} checked={away.enabled ?? false} onChange={(e) => change({ enabled: e.currentTarget.checked })} />
         </Group>
         {away.enabled && (
           <>
             <Group>
-              <TextInput type="date" label="First day" description="Empty: now" value={away.from ?? ""} onChange={(e) => change({ from: e.currentTarget.value })} />
-              <TextInput type="date" label="Last day" description="Empty: until you turn it off" value={away.until ?? ""} onChange={(e) => change({ until: e.currentTarget.value })} />
+              <TextInput type="date" label={t("First day")} description={t("Empty: now")} value={away.from ?? ""} onChange={(e) => change({ from: e.currentTarget.value })} />
+              <TextInput type="date" label={t("Last day")} description={t("Empty: until you turn it off")} value={away.until ?? ""} onChange={(e) => change({ until: e.currentTarget.value })} />
             </Group>
-            <TextInput label="Subject" description="Empty: that of the message" value={away.subject ?? ""} onChange={(e) => change({ subject: e.currentTarget.value })} />
-            <Textarea label={apart ? "Answer to colleagues" : "Answer"} required autosize minRows={4} value={away.text ?? ""} onChange={(e) => change({ text: e.currentTarget.value })} />
-            <Checkbox label="Only colleagues get an answer" checked={away.colleagues_only ?? false} onChange={(e) => change({ colleagues_only: e.currentTarget.checked })} />
+            <TextInput label={t("Subject")} description={t("Empty: that of the message")} value={away.subject ?? ""} onChange={(e) => change({ subject: e.currentTarget.value })} />
+            <Textarea label={apart ? t("Answer to colleagues") : t("Answer")} required autosize minRows={4} value={away.text ?? ""} onChange={(e) => change({ text: e.currentTarget.value })} />
+            <Checkbox label={t("Only colleagues get an answer")} checked={away.colleagues_only ?? false} onChange={(e) => change({ colleagues_only: e.currentTarget.checked })} />
             {!away.colleagues_only && (
-              <Checkbox label="Others get another answer" checked={apart} onChange={(e) => { setApart(e.currentTarget.checked); if (!e.currentTarget.checked) change({ outside: "" }); }} />
+              <Checkbox label={t("Others get another answer")} checked={apart} onChange={(e) => { setApart(e.currentTarget.checked); if (!e.currentTarget.checked) change({ outside: "" }); }} />
             )}
             {apart && !away.colleagues_only && (
-              <Textarea label="Answer to others" autosize minRows={4} value={away.outside ?? ""} onChange={(e) => change({ outside: e.currentTarget.value })} />
+              <Textarea label={t("Answer to others")} autosize minRows={4} value={away.outside ?? ""} onChange={(e) => change({ outside: e.currentTarget.value })} />
             )}
-            <Text size="sm" c="dimmed">Everybody gets it once a day at most; lists and programs get none.</Text>
+            <Text size="sm" c="dimmed">{t("Everybody gets it once a day at most; lists and programs get none.")}</Text>
           </>
         )}
         <ProblemAlert error={props.error} />
-        <Group><Button loading={props.busy} onClick={() => props.save(away)}>Save</Button></Group>
+        <Group><Button loading={props.busy} onClick={() => props.save(away)}>{t("Save")}</Button></Group>
       </Stack>
     </Paper>
   );
@@ -100,15 +104,15 @@ function RuleList(props: { rules: Rule[]; busy: boolean; error: unknown; reset: 
     <Paper withBorder p="md">
       <Stack>
         <Group justify="space-between">
-          <Title order={2} size="h4">Rules</Title>
-          <Button variant="default" onClick={() => setOpened(-1)}>Add a rule</Button>
+          <Title order={2} size="h4">{t("Rules")}</Title>
+          <Button variant="default" onClick={() => setOpened(-1)}>{t("Add a rule")}</Button>
         </Group>
-        {rules.length === 0 ? <Empty title="There are no rules">All mail goes into the inbox.</Empty> : (
-          <Listing label="Rules" rows={rules.map((rule, at) => ({ rule, at }))} rowKey={({ at }) => at} onOpen={({ at }) => setOpened(at)}
+        {rules.length === 0 ? <Empty title={t("There are no rules")}>{t("All mail goes into the inbox.")}</Empty> : (
+          <Listing label={t("Rules")} rows={rules.map((rule, at) => ({ rule, at }))} rowKey={({ at }) => at} onOpen={({ at }) => setOpened(at)}
             columns={[
-              { title: "Rule", cell: ({ rule }) => rule.name || "(no name)" },
-              { title: "If", cell: ({ rule }) => inWords(rule.conditions ?? [], rule.any ?? false) },
-              { title: "Then", cell: ({ rule }) => (rule.disabled ? <Badge variant="light" color="gray">off</Badge> : (rule.actions ?? []).map(doing).join("; ")) },
+              { title: t("Rule"), cell: ({ rule }) => rule.name || t("(no name)") },
+              { title: t("If"), cell: ({ rule }) => inWords(rule.conditions ?? [], rule.any ?? false) },
+              { title: t("Then"), cell: ({ rule }) => (rule.disabled ? <Badge variant="light" color="gray">{t("off")}</Badge> : (rule.actions ?? []).map(doing).join("; ")) },
             ]} />
         )}
         {opened !== null && (
@@ -132,9 +136,9 @@ function RuleEditor(props: { before?: Rule; busy: boolean; error: unknown; close
   const setAction = (at: number, action: Action | null) => setRule({ ...rule, actions: actions.flatMap((one, index) => (index === at ? (action ? [action] : []) : [one])) });
   const make = (kind: Action["do"], text: string): Action => (ACTIONS.find((one) => one.value === kind)?.asks ? { do: kind, with: text } : { do: kind }) as Action;
   return (
-    <Editor title={props.before?.name || "Add a rule"} opened onClose={props.close} busy={props.busy} onSave={() => props.save(rule)}
-      extra={props.before && <Button variant="default" color="red" onClick={() => props.save(null)}>Remove</Button>}>
-      <TextInput label="Name" value={rule.name ?? ""} onChange={(e) => setRule({ ...rule, name: e.currentTarget.value })} data-autofocus />
+    <Editor title={props.before?.name || t("Add a rule")} opened onClose={props.close} busy={props.busy} onSave={() => props.save(rule)}
+      extra={props.before && <Button variant="default" color="red" onClick={() => props.save(null)}>{t("Remove")}</Button>}>
+      <TextInput label={t("Name")} value={rule.name ?? ""} onChange={(e) => setRule({ ...rule, name: e.currentTarget.value })} data-autofocus />
       <Conditions conditions={rule.conditions ?? []} any={rule.any ?? false} onChange={(conditions, any) => setRule({ ...rule, conditions, any })} />
       <Stack gap="xs">
         {actions.map((action, at) => {
@@ -142,17 +146,17 @@ function RuleEditor(props: { before?: Rule; busy: boolean; error: unknown; close
           const text = "with" in action ? action.with : "";
           return (
             <Group key={at} gap="xs">
-              <Select aria-label="What is done" flex="1 1 14rem" data={ACTIONS} value={action.do} allowDeselect={false} onChange={(value) => setAction(at, make((value ?? "move") as Action["do"], text))} />
+              <Select aria-label={t("What is done")} flex="1 1 14rem" data={ACTIONS} value={action.do} allowDeselect={false} onChange={(value) => setAction(at, make((value ?? "move") as Action["do"], text))} />
               {asks && <TextInput aria-label={asks} placeholder={asks} flex="1 1 10rem" value={text} onChange={(e) => setAction(at, make(action.do, e.currentTarget.value))} />}
-              <CloseButton aria-label="Remove this action" onClick={() => setAction(at, null)} />
+              <CloseButton aria-label={t("Remove this action")} onClick={() => setAction(at, null)} />
             </Group>
           );
         })}
-        <Group><Button variant="default" size="compact-sm" onClick={() => setRule({ ...rule, actions: [...actions, { do: "read" }] })}>Do something else as well</Button></Group>
+        <Group><Button variant="default" size="compact-sm" onClick={() => setRule({ ...rule, actions: [...actions, { do: "read" }] })}>{t("Do something else as well")}</Button></Group>
       </Stack>
-      <Checkbox label="Try the later rules as well" checked={rule.go_on ?? false} onChange={(e) => setRule({ ...rule, go_on: e.currentTarget.checked })} />
-      <Checkbox label="For spam, too" checked={rule.even_junk ?? false} onChange={(e) => setRule({ ...rule, even_junk: e.currentTarget.checked })} />
-      <Switch label="In use" checked={!rule.disabled} onChange={(e) => setRule({ ...rule, disabled: !e.currentTarget.checked })} />
+      <Checkbox label={t("Try the later rules as well")} checked={rule.go_on ?? false} onChange={(e) => setRule({ ...rule, go_on: e.currentTarget.checked })} />
+      <Checkbox label={t("For spam, too")} checked={rule.even_junk ?? false} onChange={(e) => setRule({ ...rule, even_junk: e.currentTarget.checked })} />
+      <Switch label={t("In use")} checked={!rule.disabled} onChange={(e) => setRule({ ...rule, disabled: !e.currentTarget.checked })} />
       <ProblemAlert error={props.error} />
     </Editor>
   );

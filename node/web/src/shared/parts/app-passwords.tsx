@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import type { Schemas } from "../api/client";
 import { when } from "../format";
+import { t } from "../language";
 import { fieldError } from "./feedback";
 import { Editor } from "./editor";
 import { ShownOnce } from "./once";
@@ -32,34 +33,35 @@ export function AppPasswords(props: {
   return (
     <Stack gap="xs">
       {props.passwords.length === 0 ? (
-        <Text size="sm" c="dimmed">There are none.</Text>
+        <Text size="sm" c="dimmed">{t("There are none.")}</Text>
       ) : (
-        <Stack gap="xs" role="list" aria-label="Application passwords">
+        <Stack gap="xs" role="list" aria-label={t("Application passwords")}>
           {props.passwords.map((one) => (
             <Paper key={one.id} withBorder p="sm" role="listitem">
               <Group justify="space-between" wrap="nowrap">
                 <div>
                   <Text fw={600} className="wrap">{one.name}</Text>
                   <Text size="sm" className="wrap">{servicesLabel(one.services)}</Text>
-                  <Text size="sm" c="dimmed" className="wrap">{lastUse(one)}; made {when(one.created)}</Text>
+                  <Text size="sm" c="dimmed" className="wrap">{lastUse(one)}; {t("made {time}", { time: when(one.created) })}</Text>
                 </div>
-                <RemoveButton label="Revoke" what={one.name} onRemoved={() => undefined} remove={() => props.revoke(one.id)}
-                  consequence="The program that uses it can no longer sign on, and its open connections end." />
+                <RemoveButton label={t("Revoke")} what={one.name} onRemoved={() => undefined} remove={() => props.revoke(one.id)}
+                  consequence={t("The program that uses it can no longer sign on, and its open connections end.")} />
               </Group>
             </Paper>
           ))}
         </Stack>
       )}
-      <Group><Button variant="default" onClick={() => setAdding(true)}>Add an application password</Button></Group>
+      <Group><Button variant="default" onClick={() => setAdding(true)}>{t("Add an application password")}</Button></Group>
       {adding && <AppPasswordEditor login={props.login} proof={props.proof} make={props.make} close={() => setAdding(false)} />}
     </Stack>
   );
 }
 
 function lastUse(one: AppPassword): string {
-  if (!one.last_used) return "Never used";
-  const service = one.last_service ? ` for ${one.last_service}` : "";
-  return `Last used ${when(one.last_used)}${service}${one.last_address ? ` from ${one.last_address}` : ""}`;
+  if (!one.last_used) return t("Never used");
+  const service = one.last_service ? t("for {service}", { service: one.last_service }) : "";
+  const address = one.last_address ? t("from {address}", { address: one.last_address }) : "";
+  return [t("Last used {time}", { time: when(one.last_used) }), service, address].filter(Boolean).join(" ");
 }
 
 function AppPasswordEditor(props: {
@@ -81,17 +83,17 @@ function AppPasswordEditor(props: {
   if (make.data) {
     return (
       <Editor title={name} opened onClose={props.close} keep>
-        <ShownOnce label="Application password" value={make.data.password} about="Type it into the program in place of the account’s password. It cannot be shown again." />
-        <Text size="sm" className="wrap">The name to sign on with is <b>{props.login}</b>.</Text>
+        <ShownOnce label={t("Application password")} value={make.data.password} about={t("Type it into the program in place of the account’s password. It cannot be shown again.")} />
+        <Text size="sm" className="wrap">{t("The name to sign on with is {name}.", { name: props.login })}</Text>
       </Editor>
     );
   }
   return (
-    <Editor title="Add an application password" opened onClose={props.close} busy={make.isPending} error={make.error} save="Make it"
+    <Editor title={t("Add an application password")} opened onClose={props.close} busy={make.isPending} error={make.error} save={t("Make it")}
       onSave={() => ticks.length > 0 && make.mutate()}>
-      <TextInput label="What is it for?" description="Such as the device: you find it by this name when you revoke it" required value={name}
+      <TextInput label={t("What is it for?")} description={t("Such as the device: you find it by this name when you revoke it")} required value={name}
         onChange={(e) => setName(e.currentTarget.value)} error={fieldError(make.error, "name")} data-autofocus />
-      <ServiceChoice label="It works for" of={PROGRAMS} ticks={ticks} set={setTicks} error={fieldError(make.error, "services")} />
+      <ServiceChoice label={t("It works for")} of={PROGRAMS} ticks={ticks} set={setTicks} error={fieldError(make.error, "services")} />
       {props.proof && <ProofFields proof={proof} set={setProof} withCode={props.proof.code} error={make.error} />}
     </Editor>
   );

@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import type { Schemas } from "../api/client";
 import { when } from "../format";
+import { t } from "../language";
 import { certificates } from "../pem";
 import { fieldError } from "./feedback";
 import { Editor } from "./editor";
@@ -17,17 +18,17 @@ const SOON = 30 * 86_400_000;
 export function GoodUntil({ ends }: { ends?: number | null }) {
   if (!ends) return <>—</>;
   const left = ends - Date.now();
-  const text = left < 0 ? `Expired ${when(ends)}` : when(ends);
+  const text = left < 0 ? t("Expired {time}", { time: when(ends) }) : when(ends);
   return <Text span inherit c={left < 0 ? "red" : left < SOON ? "orange" : undefined}>{text}</Text>;
 }
 
 /** A file with a certificate. */
 export function CertificateFile(props: { label: string; file: File | null; set: (file: File | null) => void; error?: string }) {
   return (
-    <Input.Wrapper label={props.label} description="PEM or DER (.pem, .crt, .cer); a private key in it is not sent" error={props.error} labelElement="div">
+    <Input.Wrapper label={props.label} description={t("PEM or DER (.pem, .crt, .cer); a private key in it is not sent")} error={props.error} labelElement="div">
       <Group mt={6} mb={4}>
         <FileButton onChange={props.set} accept=".pem,.crt,.cer,.der" inputProps={{ "aria-label": props.label }}>
-          {(button) => <Button {...button} variant="default">{props.file?.name ?? "Choose a file"}</Button>}
+          {(button) => <Button {...button} variant="default">{props.file?.name ?? t("Choose a file")}</Button>}
         </FileButton>
       </Group>
     </Input.Wrapper>
@@ -51,26 +52,26 @@ export function Certificates(props: {
   return (
     <Stack gap="xs">
       {props.certificates.length === 0 ? (
-        <Text size="sm" c="dimmed">There are none.</Text>
+        <Text size="sm" c="dimmed">{t("There are none.")}</Text>
       ) : (
-        <Stack gap="xs" role="list" aria-label="Certificates">
+        <Stack gap="xs" role="list" aria-label={t("Certificates")}>
           {props.certificates.map((one) => (
             <Paper key={one.id} withBorder p="sm" role="listitem">
               <Group justify="space-between" wrap="nowrap" align="flex-start">
                 <div>
-                  <Text fw={600} className="wrap">{one.label || one.subject || "Without a name"}</Text>
+                  <Text fw={600} className="wrap">{one.label || one.subject || t("Without a name")}</Text>
                   {one.label && one.subject && <Text size="sm" className="wrap">{one.subject}</Text>}
-                  <Text size="sm">Good until: <GoodUntil ends={one.ends} /></Text>
+                  <Text size="sm">{t("Good until:")} <GoodUntil ends={one.ends} /></Text>
                   <Text size="xs" c="dimmed" className="wrap">SHA-256 {one.fingerprint}</Text>
                 </div>
-                <RemoveButton what={one.label || "the certificate"} onRemoved={() => undefined} remove={() => props.remove(one.id)}
-                  consequence="Whoever has its key can no longer sign on with it, and what was signed on with it ends." />
+                <RemoveButton what={one.label || t("the certificate")} onRemoved={() => undefined} remove={() => props.remove(one.id)}
+                  consequence={t("Whoever has its key can no longer sign on with it, and what was signed on with it ends.")} />
               </Group>
             </Paper>
           ))}
         </Stack>
       )}
-      <Group><Button variant="default" onClick={() => setAdding(true)}>Add a certificate</Button></Group>
+      <Group><Button variant="default" onClick={() => setAdding(true)}>{t("Add a certificate")}</Button></Group>
       {adding && <CertificateEditor proof={props.proof} add={props.add} close={() => setAdding(false)} />}
     </Stack>
   );
@@ -92,16 +93,16 @@ function CertificateEditor(props: { proof?: { code: boolean }; add: (wanted: New
   });
   const [missing, setMissing] = useState(false);
   return (
-    <Editor title="Add a certificate" opened onClose={props.close} busy={add.isPending} error={add.error} save="Add it"
+    <Editor title={t("Add a certificate")} opened onClose={props.close} busy={add.isPending} error={add.error} save={t("Add it")}
       onSave={() => (file ? add.mutate(file) : setMissing(true))}>
-      <Text size="sm">Whoever has the key of this certificate signs on as this user from then on. It may be self-signed; its dates count.</Text>
+      <Text size="sm">{t("Whoever has the key of this certificate signs on as this user from then on. It may be self-signed; its dates count.")}</Text>
       <Text size="sm">
         {props.proof
-          ? "It must name you by your login name or mail address. An administrator can register one that names nobody."
-          : "It must not name anybody else."}
+          ? t("It must name you by your login name or mail address. An administrator can register one that names nobody.")
+          : t("It must not name anybody else.")}
       </Text>
-      <CertificateFile label="Certificate" file={file} set={setFile} error={missing && !file ? "Choose the file with the certificate" : undefined} />
-      <TextInput label="What is it for?" description="Such as the device: you find it by this name when you remove it" value={label}
+      <CertificateFile label={t("Certificate")} file={file} set={setFile} error={missing && !file ? t("Choose the file with the certificate") : undefined} />
+      <TextInput label={t("What is it for?")} description={t("Such as the device: you find it by this name when you remove it")} value={label}
         onChange={(e) => setLabel(e.currentTarget.value)} error={fieldError(add.error, "label")} />
       {props.proof && <ProofFields proof={proof} set={setProof} withCode={props.proof.code} error={add.error} />}
     </Editor>

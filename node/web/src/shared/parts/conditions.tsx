@@ -1,40 +1,41 @@
 import { Button, CloseButton, Group, SegmentedControl, Select, Stack, TextInput } from "@mantine/core";
 
 import type { Schemas } from "../api/client";
+import { t } from "../language";
 
 export type Condition = Schemas["Condition"];
 
 const FIELDS = [
-  { value: "from", label: "From" },
-  { value: "to", label: "To or Cc" },
-  { value: "subject", label: "Subject" },
-  { value: "body", label: "Text" },
-  { value: "size", label: "Size (KiB)" },
+  { value: "from", label: t("From") },
+  { value: "to", label: t("To or Cc") },
+  { value: "subject", label: t("Subject") },
+  { value: "body", label: t("Text") },
+  { value: "size", label: t("Size (KiB)") },
 ];
 const OF_ADMINISTRATORS = [
-  { value: "sender", label: "Envelope sender" },
-  { value: "recipient", label: "Recipient" },
-  { value: "client", label: "Address of the server" },
-  { value: "attachment", label: "Attachment" },
-  { value: "group", label: "Your people" },
+  { value: "sender", label: t("Envelope sender") },
+  { value: "recipient", label: t("Recipient") },
+  { value: "client", label: t("Address of the server") },
+  { value: "attachment", label: t("Attachment") },
+  { value: "group", label: t("Your people") },
 ];
 /** Fields that are compared in one way only. */
-const ONLY: Record<string, string> = { size: "is more than", client: "is in", attachment: "is", group: "are in the group" };
+const ONLY: Record<string, string> = { size: t("is more than"), client: t("is in"), attachment: t("is"), group: t("are in the group") };
 const HINTS: Record<string, string> = { client: "192.0.2.0/24, @partners", group: "sales@example.com" };
 const KINDS = [
-  { value: "program", label: "a program or script" },
-  { value: "macros", label: "an Office file with macros" },
-  { value: "encrypted", label: "encrypted" },
-  { value: "unchecked", label: "what cannot be looked into" },
-  { value: "page", label: "a web page" },
+  { value: "program", label: t("a program or script") },
+  { value: "macros", label: t("an Office file with macros") },
+  { value: "encrypted", label: t("encrypted") },
+  { value: "unchecked", label: t("what cannot be looked into") },
+  { value: "page", label: t("a web page") },
 ];
 const HOW = [
-  { value: "contains", label: "contains" },
-  { value: "lacks", label: "does not contain" },
-  { value: "is", label: "is" },
-  { value: "matches", label: "is like (* ?)" },
-  { value: "exists", label: "is there" },
-  { value: "missing", label: "is missing" },
+  { value: "contains", label: t("contains") },
+  { value: "lacks", label: t("does not contain") },
+  { value: "is", label: t("is") },
+  { value: "matches", label: t("is like (* ?)") },
+  { value: "exists", label: t("is there") },
+  { value: "missing", label: t("is missing") },
 ];
 
 export const NEW_CONDITION: Condition = { field: "from", how: "contains", text: "" };
@@ -54,30 +55,30 @@ export function Conditions(props: {
     <Stack gap="xs">
       {conditions.length > 1 && (
         <SegmentedControl value={any ? "any" : "all"} onChange={(value) => onChange(conditions, value === "any")} readOnly={props.readOnly}
-          data={[{ value: "all", label: "All of these hold" }, { value: "any", label: "One of these holds" }]} />
+          data={[{ value: "all", label: t("All of these hold") }, { value: "any", label: t("One of these holds") }]} />
       )}
       {conditions.map((condition, at) => {
         const field = condition.field ?? "";
         const other = known.every((one) => one.value !== field.toLowerCase());
         return (
           <Group key={at} gap="xs" align="flex-end" wrap="wrap">
-            <Select aria-label="Field" w={170} data={[...known, { value: "other", label: "Another field" }]} value={other ? "other" : field.toLowerCase()} allowDeselect={false}
+            <Select aria-label={t("Field")} w={170} data={[...known, { value: "other", label: t("Another field") }]} value={other ? "other" : field.toLowerCase()} allowDeselect={false}
               readOnly={props.readOnly} onChange={(value) => change(at, { field: value === "other" ? "X-" : (value ?? ""), how: value === "size" ? "over" : "contains" })} />
-            {other && <TextInput aria-label="Name of the field" w={130} value={field} readOnly={props.readOnly} onChange={(e) => change(at, { field: e.currentTarget.value })} />}
+            {other && <TextInput aria-label={t("Name of the field")} w={130} value={field} readOnly={props.readOnly} onChange={(e) => change(at, { field: e.currentTarget.value })} />}
             {ONLY[field] ? <span>{ONLY[field]}</span> : (
-              <Select aria-label="How" w={160} data={HOW} value={condition.how ?? "contains"} allowDeselect={false} readOnly={props.readOnly}
+              <Select aria-label={t("How")} w={160} data={HOW} value={condition.how ?? "contains"} allowDeselect={false} readOnly={props.readOnly}
                 onChange={(value) => change(at, { how: (value ?? "contains") as Condition["how"] })} />
             )}
             {field === "attachment" ? (
-              <Select aria-label="Kind of file" flex="1 1 10rem" data={KINDS} value={condition.text || null} allowDeselect={false} readOnly={props.readOnly} onChange={(value) => change(at, { text: value ?? "" })} />
+              <Select aria-label={t("Kind of file")} flex="1 1 10rem" data={KINDS} value={condition.text || null} allowDeselect={false} readOnly={props.readOnly} onChange={(value) => change(at, { text: value ?? "" })} />
             ) : condition.how !== "exists" && condition.how !== "missing" && (
-              <TextInput aria-label="Compared with" placeholder={HINTS[field]} flex="1 1 10rem" value={condition.text ?? ""} readOnly={props.readOnly} onChange={(e) => change(at, { text: e.currentTarget.value })} />
+              <TextInput aria-label={t("Compared with")} placeholder={HINTS[field]} flex="1 1 10rem" value={condition.text ?? ""} readOnly={props.readOnly} onChange={(e) => change(at, { text: e.currentTarget.value })} />
             )}
-            {!props.readOnly && <CloseButton aria-label="Remove this condition" onClick={() => onChange(conditions.filter((_, index) => index !== at), any)} />}
+            {!props.readOnly && <CloseButton aria-label={t("Remove this condition")} onClick={() => onChange(conditions.filter((_, index) => index !== at), any)} />}
           </Group>
         );
       })}
-      {!props.readOnly && <Group><Button variant="default" size="compact-sm" onClick={() => onChange([...conditions, NEW_CONDITION], any)}>Add a condition</Button></Group>}
+      {!props.readOnly && <Group><Button variant="default" size="compact-sm" onClick={() => onChange([...conditions, NEW_CONDITION], any)}>{t("Add a condition")}</Button></Group>}
     </Stack>
   );
 }
@@ -85,7 +86,7 @@ export function Conditions(props: {
 /** A condition in words, for lists. */
 export function inWords(conditions: Condition[], any: boolean): string {
   const label = (one: Condition) => [...FIELDS, ...OF_ADMINISTRATORS].find((known) => known.value === one.field?.toLowerCase())?.label ?? one.field;
-  const how = (one: Condition) => ONLY[one.field ?? ""] ?? HOW.find((known) => known.value === one.how)?.label ?? "contains";
-  if (conditions.length === 0) return "every message";
-  return conditions.map((one) => `${label(one)} ${how(one)} ${one.text ?? ""}`.trim()).join(any ? " or " : " and ");
+  const how = (one: Condition) => ONLY[one.field ?? ""] ?? HOW.find((known) => known.value === one.how)?.label ?? t("contains");
+  if (conditions.length === 0) return t("every message");
+  return conditions.map((one) => `${label(one)} ${how(one)} ${one.text ?? ""}`.trim()).join(` ${any ? t("or") : t("and")} `);
 }

@@ -1,6 +1,7 @@
 import { Button, Group, Modal, Stack } from "@mantine/core";
 import type { FormEvent, ReactNode } from "react";
 
+import { t } from "../language";
 import { useIsPhone } from "./listing";
 import { ProblemAlert } from "./feedback";
 
@@ -34,7 +35,7 @@ export function Editor(props: {
       size="lg"
       styles={{ title: { fontWeight: 600, fontSize: "var(--mantine-font-size-lg)" } }}
       fullScreen={phone}
-      closeButtonProps={{ "aria-label": "Close" }}
+      closeButtonProps={{ "aria-label": t("Close") }}
       closeOnClickOutside={!props.onSave && !props.keep}
     >
       <form onSubmit={submit} noValidate>
@@ -44,8 +45,8 @@ export function Editor(props: {
           <Group justify="space-between">
             <Group>{props.extra}</Group>
             <Group>
-              <Button variant="default" onClick={props.onClose}>{props.onSave ? "Cancel" : "Close"}</Button>
-              {props.onSave && <Button type="submit" loading={props.busy}>{props.save ?? "Save"}</Button>}
+              <Button variant="default" onClick={props.onClose}>{props.onSave ? t("Cancel") : t("Close")}</Button>
+              {props.onSave && <Button type="submit" loading={props.busy}>{props.save ?? t("Save")}</Button>}
             </Group>
           </Group>
         </Stack>

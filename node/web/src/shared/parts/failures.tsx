@@ -2,6 +2,7 @@ import { Accordion, Anchor, Badge, Group, List, Stack, Text } from "@mantine/cor
 
 import type { Schemas } from "../api/client";
 import { when } from "../format";
+import { said, t } from "../language";
 
 /** Failed sign-ons, each to unfold. */
 export function Failures({ failures }: { failures: Schemas["FailureView"][] }) {
@@ -11,30 +12,30 @@ export function Failures({ failures }: { failures: Schemas["FailureView"][] }) {
         <Accordion.Item key={`${failure.at}-${index}`} value={`${failure.at}-${index}`}>
           <Accordion.Control>
             <Group justify="space-between" gap="xs">
-              <Text fw={600} className="wrap">{failure.name || "unknown"}</Text>
+              <Text fw={600} className="wrap">{failure.name || t("unknown")}</Text>
               <Text size="sm" c="dimmed">{when(failure.at)}</Text>
             </Group>
-            <Text size="sm" className="wrap">{failure.reason}</Text>
+            <Text size="sm" className="wrap">{said(failure.reason)}</Text>
           </Accordion.Control>
           <Accordion.Panel>
             <Stack gap="sm">
               <Group gap="xs">
                 <Badge variant="light" tt="none">{failure.service}</Badge>
                 <Badge variant="light" tt="none">{failure.mechanism}</Badge>
-                <Badge variant="light" color="gray" tt="none">from {failure.address}</Badge>
-                <Badge variant="light" color="gray" tt="none">at {failure.node}</Badge>
+                <Badge variant="light" color="gray" tt="none">{t("from {address}", { address: failure.address })}</Badge>
+                <Badge variant="light" color="gray" tt="none">{t("at {node}", { node: failure.node })}</Badge>
               </Group>
               {failure.findings.length > 0 && (
-                <div><Text fw={600} size="sm">What was found</Text>
+                <div><Text fw={600} size="sm">{t("What was found")}</Text>
                   <List size="sm">{failure.findings.map((text) => <List.Item key={text} className="wrap">{text}</List.Item>)}</List></div>
               )}
               {failure.remedies.length > 0 && (
-                <div><Text fw={600} size="sm">What to do</Text>
+                <div><Text fw={600} size="sm">{t("What to do")}</Text>
                   <List size="sm">{failure.remedies.map((text) => <List.Item key={text} className="wrap">{text}</List.Item>)}</List></div>
               )}
               {failure.codes.length > 0 && (
                 <Text size="sm">
-                  In the guide: {failure.codes.map((code, at) => (
+                  {t("In the guide:")} {failure.codes.map((code, at) => (
                     <span key={code}>{at > 0 && ", "}<Anchor href={`/admin/causes#${code}`} inherit ff="monospace">{code}</Anchor></span>
                   ))}
                 </Text>

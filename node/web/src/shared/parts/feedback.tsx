@@ -2,6 +2,7 @@ import { Alert, Button, Center, Group, Loader, Modal, Paper, Stack, Text } from 
 import type { ReactNode } from "react";
 
 import { Problem } from "../api/client";
+import { t } from "../language";
 
 /** An error in words, with what to do. Announced by screen readers. */
 export function ProblemAlert({ error }: { error: unknown }) {
@@ -38,12 +39,12 @@ export function Loaded<T>(props: {
     return (
       <Stack align="flex-start">
         <ProblemAlert error={query.error} />
-        <Button variant="default" onClick={() => query.refetch()}>Try again</Button>
+        <Button variant="default" onClick={() => query.refetch()}>{t("Try again")}</Button>
       </Stack>
     );
   }
   return (
-    <Center py="xl" role="status" aria-label="Loading"><Loader /></Center>
+    <Center py="xl" role="status" aria-label={t("Loading")}><Loader /></Center>
   );
 }
 
@@ -71,12 +72,12 @@ export function Confirm(props: {
   children: ReactNode;
 }) {
   return (
-    <Modal opened={props.opened} onClose={props.onClose} title={props.title} centered closeButtonProps={{ "aria-label": "Close" }}>
+    <Modal opened={props.opened} onClose={props.onClose} title={props.title} centered closeButtonProps={{ "aria-label": t("Close") }}>
       <Stack>
         <div>{props.children}</div>
         <ProblemAlert error={props.error} />
         <Group justify="flex-end">
-          <Button variant="default" onClick={props.onClose} data-autofocus>Cancel</Button>
+          <Button variant="default" onClick={props.onClose} data-autofocus>{t("Cancel")}</Button>
           <Button color="red" loading={props.busy} onClick={props.onConfirm}>{props.action}</Button>
         </Group>
       </Stack>

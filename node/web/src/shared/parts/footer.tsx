@@ -1,6 +1,6 @@
 import { Anchor, Group, Text } from "@mantine/core";
-import { Link } from "@tanstack/react-router";
 
+import { t } from "../language";
 import { useSession } from "../session";
 
 /** Below every page: version, licence, and where the source is (AGPL, section 13). */
@@ -9,7 +9,7 @@ export function Footer() {
   return (
     <Group component="footer" gap="xs" pt="xl" pb="sm" justify="center">
       <Text size="xs" c="dimmed">Posthouse{version ? ` ${version}` : ""} · AGPL-3.0-or-later ·</Text>
-      <Anchor component={Link} to="/source" size="xs">Source</Anchor>
+      <Anchor href="/admin/source" size="xs">{t("Source")}</Anchor>
     </Group>
   );
 }

@@ -1,5 +1,6 @@
 import { List, PasswordInput, Text } from "@mantine/core";
 
+import { said, t } from "../language";
 import { passwordProblem, PasswordStrength } from "./password";
 
 /** A new password, typed twice. */
@@ -30,15 +31,15 @@ export function NewPasswordFields(props: {
   return (
     <>
       <div>
-        <PasswordInput label="New password" value={next} onChange={(e) => set({ ...password, next: e.currentTarget.value })} autoComplete="new-password" error={props.error}
+        <PasswordInput label={t("New password")} value={next} onChange={(e) => set({ ...password, next: e.currentTarget.value })} autoComplete="new-password" error={props.error}
           autoFocus={props.autoFocus} />
         {!props.inDirectory && <PasswordStrength password={next} name={props.name} />}
         {rules.length > 0 && next === "" && (
-          <Text size="xs" c="dimmed" mt={6} component="div">It needs<List size="xs">{rules.map((rule) => <List.Item key={rule}>{rule}</List.Item>)}</List></Text>
+          <Text size="xs" c="dimmed" mt={6} component="div">{t("It needs")}<List size="xs">{rules.map((rule) => <List.Item key={rule}>{said(rule)}</List.Item>)}</List></Text>
         )}
       </div>
-      <PasswordInput label="New password again" value={again} onChange={(e) => set({ ...password, again: e.currentTarget.value })} autoComplete="new-password"
-        error={again !== "" && again !== next ? "Not the same as above" : undefined} />
+      <PasswordInput label={t("New password again")} value={again} onChange={(e) => set({ ...password, again: e.currentTarget.value })} autoComplete="new-password"
+        error={again !== "" && again !== next ? t("Not the same as above") : undefined} />
     </>
   );
 }

@@ -2,9 +2,11 @@ import { Box, Group, Stack, Text, Title } from "@mantine/core";
 import { useDocumentTitle } from "@mantine/hooks";
 import type { ReactNode } from "react";
 
+import { productName } from "../appearance";
+
 /** A page: its title in the window and on top, what it is for, and its main actions. */
 export function Page(props: { title: string; about?: ReactNode; actions?: ReactNode; children: ReactNode }) {
-  useDocumentTitle(`${props.title} – Posthouse`);
+  useDocumentTitle(`${props.title} – ${productName()}`);
   return (
     <Stack gap="lg">
       <Group justify="space-between" align="flex-start">

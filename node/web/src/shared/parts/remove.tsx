@@ -2,6 +2,7 @@ import { Button, Text } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
+import { t } from "../language";
 import { Confirm } from "./feedback";
 
 /** A button that removes something after a confirmation. */
@@ -24,8 +25,8 @@ export function RemoveButton(props: {
   });
   return (
     <>
-      <Button color="red" variant="light" flex="none" onClick={() => { removal.reset(); setAsking(true); }}>{props.label ?? "Remove"}</Button>
-      <Confirm opened={asking} title={`${props.label ?? "Remove"} ${props.what}?`} action={props.label ?? "Remove"} busy={removal.isPending}
+      <Button color="red" variant="light" flex="none" onClick={() => { removal.reset(); setAsking(true); }}>{props.label ?? t("Remove")}</Button>
+      <Confirm opened={asking} title={t("{action} {what}?", { action: props.label ?? t("Remove"), what: props.what })} action={props.label ?? t("Remove")} busy={removal.isPending}
         error={removal.error} onConfirm={() => removal.mutate()} onClose={() => setAsking(false)}>
         <Text component="div">{props.consequence}</Text>
       </Confirm>

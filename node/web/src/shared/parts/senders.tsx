@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import type { Schemas } from "../api/client";
 import { lines } from "../format";
+import { t } from "../language";
 import { Loaded, ProblemAlert } from "./feedback";
 
 type Lists = Schemas["SenderList"];
@@ -14,7 +15,7 @@ export function Senders(props: { of: string; load: () => Promise<Lists>; save: (
   return (
     <Paper withBorder p="md">
       <Stack gap="xs">
-        <Title order={2} size="h4">Senders</Title>
+        <Title order={2} size="h4">{t("Senders")}</Title>
         <Text size="sm">{props.text}</Text>
         <Loaded query={lists}>{(found) => <SendersForm {...props} found={found} />}</Loaded>
       </Stack>
@@ -34,11 +35,11 @@ function SendersForm(props: { of: string; save: (lists: Lists) => Promise<Lists>
   return (
     <Stack>
       <SimpleGrid cols={{ base: 1, sm: 2 }}>
-        <Textarea {...field} label="Always wanted" description="Addresses, domains, networks or @groups of them, one in each line. It must be proven that mail comes from there." value={allow} onChange={(e) => setAllow(e.currentTarget.value)} />
-        <Textarea {...field} label="Never wanted" description="Addresses, domains, networks or @groups of them, one in each line" value={block} onChange={(e) => setBlock(e.currentTarget.value)} />
+        <Textarea {...field} label={t("Always wanted")} description={t("Addresses, domains, networks or @groups of them, one in each line. It must be proven that mail comes from there.")} value={allow} onChange={(e) => setAllow(e.currentTarget.value)} />
+        <Textarea {...field} label={t("Never wanted")} description={t("Addresses, domains, networks or @groups of them, one in each line")} value={block} onChange={(e) => setBlock(e.currentTarget.value)} />
       </SimpleGrid>
       <ProblemAlert error={save.error} />
-      {!props.readOnly && <Group><Button loading={save.isPending} onClick={() => save.mutate()}>Save</Button>{save.isSuccess && <Text size="sm" role="status">Saved</Text>}</Group>}
+      {!props.readOnly && <Group><Button loading={save.isPending} onClick={() => save.mutate()}>{t("Save")}</Button>{save.isSuccess && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>}
     </Stack>
   );
 }

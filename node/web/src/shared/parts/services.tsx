@@ -1,5 +1,7 @@
 import { Checkbox, Group } from "@mantine/core";
 
+import { t } from "../language";
+
 export interface ServiceName {
   value: string;
   label: string;
@@ -7,22 +9,22 @@ export interface ServiceName {
 
 /** What an application password can be for. */
 export const PROGRAMS: ServiceName[] = [
-  { value: "imap", label: "Mail (IMAP)" },
-  { value: "pop3", label: "Mail (POP3)" },
-  { value: "smtp", label: "Sending" },
-  { value: "ldap", label: "Address book" },
-  { value: "dav", label: "Calendars and contacts" },
+  { value: "imap", label: t("Mail (IMAP)") },
+  { value: "pop3", label: t("Mail (POP3)") },
+  { value: "smtp", label: t("Sending|service") },
+  { value: "ldap", label: t("Address book") },
+  { value: "dav", label: t("Calendars and contacts") },
 ];
 
 /** Where a program can name whose mailbox it wants. Calendar programs cannot. */
 export const FOR_OTHERS: ServiceName[] = PROGRAMS.filter((one) => one.value !== "dav");
 
 /** What an access rule can be about. */
-export const SERVICES: ServiceName[] = [...PROGRAMS, { value: "http", label: "These pages" }];
+export const SERVICES: ServiceName[] = [...PROGRAMS, { value: "http", label: t("These pages") }];
 
 /** Services in words. The API says "all" by an empty list. */
 export function servicesLabel(services: string[]): string {
-  if (services.length === 0) return "Everything";
+  if (services.length === 0) return t("Everything");
   return services.map((word) => SERVICES.find((one) => one.value === word)?.label ?? word).join(", ");
 }
 
@@ -45,7 +47,7 @@ export function ServiceChoice(props: {
   error?: string;
 }) {
   return (
-    <Checkbox.Group label={props.label} value={props.ticks} onChange={props.set} error={props.error ?? (props.ticks.length === 0 && "Choose at least one")}>
+    <Checkbox.Group label={props.label} value={props.ticks} onChange={props.set} error={props.error ?? (props.ticks.length === 0 && t("Choose at least one"))}>
       <Group mt={6} mb={4}>
         {props.of.map((one) => <Checkbox key={one.value} value={one.value} label={one.label} disabled={props.readOnly} />)}
       </Group>

@@ -2,6 +2,7 @@ import { Alert, Button, Checkbox, Code, CopyButton, FileButton, Group, Stack, Te
 import { useRef, useState } from "react";
 
 import { request, type Schemas } from "../../api/client";
+import { said, t } from "../../language";
 import { Editor } from "../editor";
 import { fieldError, ProblemAlert } from "../feedback";
 import { RemoveButton } from "../remove";
@@ -18,9 +19,9 @@ export function CalendarEditor({ home, calendar, close }: { home: Home; calendar
   const events = calendar.kind === "calendar";
   return (
     <Editor title={calendar.name} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
-      extra={<RemoveButton what={calendar.name} consequence="All that is in it goes with it, for everybody who sees it." onRemoved={close}
+      extra={<RemoveButton what={calendar.name} consequence={t("All that is in it goes with it, for everybody who sees it.")} onRemoved={close}
         remove={() => request("delete", path)} />}>
-      <TextInput label="Name" required value={name} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")} />
+      <TextInput label={t("Name")} required value={name} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")} />
       {home === "/session" && <Address address={calendar.address} />}
       <Shares home={home} folder={calendar.id} shares={calendar.shares} events={events} />
       {events && <Publication path={`${path}/publication`} known={calendar.publication} />}
@@ -30,14 +31,14 @@ export function CalendarEditor({ home, calendar, close }: { home: Home; calendar
 }
 
 /** Where programs find it. */
-export function Address({ address, title = "Address for programs" }: { address: string; title?: string }) {
+export function Address({ address, title = t("Address for programs") }: { address: string; title?: string }) {
   return (
     <Stack gap="xs">
       <Text fw={600} size="sm">{title}</Text>
       <Code block className="pre" aria-label={title}>{address}</Code>
       <Group>
         <CopyButton value={address}>
-          {({ copied, copy }) => <Button size="xs" variant="default" onClick={copy} aria-live="polite">{copied ? "Copied" : "Copy"}</Button>}
+          {({ copied, copy }) => <Button size="xs" variant="default" onClick={copy} aria-live="polite">{copied ? t("Copied") : t("Copy")}</Button>}
         </CopyButton>
       </Group>
     </Stack>
@@ -51,12 +52,12 @@ function Publication({ path, known }: { path: string; known?: Schemas["Publicati
   const address = known && (known.address ?? publish.data?.address);
   return (
     <Stack gap="xs">
-      {address ? <Address title="Published at" address={address} /> : <Text fw={600} size="sm">For people outside</Text>}
-      <Text size="sm">Whoever has the address of a published calendar reads it without signing on.</Text>
+      {address ? <Address title={t("Published at")} address={address} /> : <Text fw={600} size="sm">{t("For people outside")}</Text>}
+      <Text size="sm">{t("Whoever has the address of a published calendar reads it without signing on.")}</Text>
       <Group>
-        {!address && <Button variant="default" loading={publish.isPending} onClick={() => publish.mutate(known?.busy_only ?? true)}>{known ? "Show the address" : "Publish"}</Button>}
-        {known && <Checkbox label="Only busy times" checked={known.busy_only} onChange={(e) => publish.mutate(e.currentTarget.checked)} />}
-        {known && <Button variant="subtle" color="red" loading={withdraw.isPending} onClick={() => withdraw.mutate()}>Take the address back</Button>}
+        {!address && <Button variant="default" loading={publish.isPending} onClick={() => publish.mutate(known?.busy_only ?? true)}>{known ? t("Show the address") : t("Publish")}</Button>}
+        {known && <Checkbox label={t("Only busy times")} checked={known.busy_only} onChange={(e) => publish.mutate(e.currentTarget.checked)} />}
+        {known && <Button variant="subtle" color="red" loading={withdraw.isPending} onClick={() => withdraw.mutate()}>{t("Take the address back")}</Button>}
       </Group>
       <ProblemAlert error={publish.error ?? withdraw.error} />
     </Stack>
@@ -71,13 +72,13 @@ function Files({ path, calendar }: { path: string; calendar: Calendar }) {
   const take = useChange((file: File) => request<Schemas["CalendarImport"]>("post", `${path}/import`, file));
   return (
     <Stack gap="xs">
-      <Text fw={600} size="sm">As a file</Text>
-      <Text size="sm">What a file ({ending}) has is added. Nobody is invited, and what is here already is replaced only by a newer version.</Text>
+      <Text fw={600} size="sm">{t("As a file")}</Text>
+      <Text size="sm">{t("What a file ({ending}) has is added. Nobody is invited, and what is here already is replaced only by a newer version.", { ending })}</Text>
       <Group>
-        <FileButton resetRef={again} onChange={(file) => { if (file) take.mutate(file); again.current?.(); }} accept={ending} inputProps={{ "aria-label": "File to import" }}>
-          {(button) => <Button {...button} variant="default" loading={take.isPending}>Import a file</Button>}
+        <FileButton resetRef={again} onChange={(file) => { if (file) take.mutate(file); again.current?.(); }} accept={ending} inputProps={{ "aria-label": t("File to import") }}>
+          {(button) => <Button {...button} variant="default" loading={take.isPending}>{t("Import a file")}</Button>}
         </FileButton>
-        <Button component="a" href={`/api/v1${path}/export`} variant="default">Export</Button>
+        <Button component="a" href={`/api/v1${path}/export`} variant="default">{t("Export")}</Button>
       </Group>
       <ProblemAlert error={take.error} />
       {take.data && <Taken found={take.data} />}
@@ -90,9 +91,9 @@ function Taken({ found }: { found: Schemas["CalendarImport"] }) {
   const whole = found.refused === 0 && found.left === 0;
   return (
     <Alert color={whole ? "green" : "yellow"} variant="light" role="status"
-      title={`${found.new} new, ${found.changed} changed, ${found.same} stayed as they were, ${found.refused} not taken`}>
-      {found.left > 0 && <Text size="sm">There was no time for {found.left} more: import the file again, and it goes on from there.</Text>}
-      {found.reasons.map((one, index) => <Text key={index} size="sm" className="wrap">{one.what || "Without a name"}: {one.why}</Text>)}
+      title={t("{added} new, {changed} changed, {same} stayed as they were, {refused} not taken", { added: found.new, changed: found.changed, same: found.same, refused: found.refused })}>
+      {found.left > 0 && <Text size="sm">{t("There was no time for {n} more: import the file again, and it goes on from there.", { n: found.left })}</Text>}
+      {found.reasons.map((one, index) => <Text key={index} size="sm" className="wrap">{one.what || t("Without a name")}: {said(one.why)}</Text>)}
       {found.refused > found.reasons.length && <Text size="sm">…</Text>}
     </Alert>
   );

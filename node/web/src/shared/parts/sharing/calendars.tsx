@@ -3,6 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
 import { api, request, type Schemas } from "../../api/client";
+import { t } from "../../language";
 import { Editor } from "../editor";
 import { fieldError, Loaded, ProblemAlert } from "../feedback";
 import { Listing } from "../listing";
@@ -12,7 +13,7 @@ import { MAY } from "./shares";
 
 type Kind = Schemas["CalendarKind"];
 
-const KINDS: Record<Kind, string> = { calendar: "Calendar", tasks: "Tasks", notes: "Notes", contacts: "Contacts" };
+const KINDS: Record<Kind, string> = { calendar: t("Calendar"), tasks: t("Tasks"), notes: t("Notes"), contacts: t("Contacts") };
 
 /** Calendars and address books: own ones, and those of others. */
 export function Calendars({ home, actions }: { home: Home; actions?: ReactNode }) {
@@ -23,28 +24,32 @@ export function Calendars({ home, actions }: { home: Home; actions?: ReactNode }
     <Paper withBorder p="md">
       <Stack>
         <Group justify="space-between">
-          <Title order={2} size="h4">Calendars and contacts</Title>
+          <Title order={2} size="h4">{t("Calendars and contacts")}</Title>
           <Group>
             {actions}
-            <Button variant="default" onClick={() => setAdding(true)}>Add</Button>
+            <Button variant="default" onClick={() => setAdding(true)}>{t("Add")}</Button>
           </Group>
         </Group>
-        <Text size="sm">Open one to share or publish it, to import or export it{home === OWN && ", or for its address, which other programs ask for"}.</Text>
+        <Text size="sm">
+          {home === OWN
+            ? t("Open one to share or publish it, to import or export it, or for its address, which other programs ask for.")
+            : t("Open one to share or publish it, to import or export it.")}
+        </Text>
         <Loaded query={calendars}>
           {(found) => {
             const open = found.items.find((one) => one.id === opened);
             return (
               <Stack>
-                {found.items.length > 0 && <Listing label={home === OWN ? "Your calendars and address books" : "Calendars and address books"} rows={found.items} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
+                {found.items.length > 0 && <Listing label={home === OWN ? t("Your calendars and address books") : t("Calendars and address books")} rows={found.items} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
                   columns={[
-                    { title: "Name", cell: (one) => one.name },
-                    { title: "What", cell: (one) => KINDS[one.kind] },
-                    { title: "Entries", cell: (one) => one.objects },
-                    { title: "Shared with", cell: (one) => sharedWith(one.shares) },
+                    { title: t("Name"), cell: (one) => one.name },
+                    { title: t("What"), cell: (one) => KINDS[one.kind] },
+                    { title: t("Entries"), cell: (one) => one.objects },
+                    { title: t("Shared with"), cell: (one) => sharedWith(one.shares) },
                   ]} />}
                 {home === OWN && found.others.length > 0 && <Others calendars={found.others} />}
                 {home === OWN && found.silent.length > 0 && (
-                  <Text size="sm" c="dimmed">What {found.silent.map((one) => one.name).join(", ")} shares with you cannot be shown at the moment.</Text>
+                  <Text size="sm" c="dimmed">{t("What {names} shares with you cannot be shown at the moment.", { names: found.silent.map((one) => one.name).join(", ") })}</Text>
                 )}
                 {open && <CalendarEditor home={home} calendar={open} close={() => setOpened(null)} />}
               </Stack>
@@ -64,15 +69,15 @@ function Others({ calendars }: { calendars: Schemas["OthersCalendarView"][] }) {
     api("put", "/session/subscriptions/{owner}/{folder}", { at: { owner: one.owner.id, folder: one.id }, body: { subscribed } }));
   return (
     <>
-      <Title order={3} size="h5">Of others</Title>
-      <Listing label="Calendars and address books of others" rows={calendars} rowKey={(one) => `${one.owner.id} ${one.id}`} onOpen={setOpened}
+      <Title order={3} size="h5">{t("Of others")}</Title>
+      <Listing label={t("Calendars and address books of others")} rows={calendars} rowKey={(one) => `${one.owner.id} ${one.id}`} onOpen={setOpened}
         columns={[
-          { title: "Name", cell: (one) => one.name },
-          { title: "Whose", cell: (one) => one.owner.name },
-          { title: "What", cell: (one) => KINDS[one.kind] },
-          { title: "You", cell: (one) => MAY[one.access].you },
-          { title: "In your programs", cell: (one) => (
-            <Checkbox aria-label={`Show ${one.name} of ${one.owner.name} in your programs`} checked={one.subscribed}
+          { title: t("Name"), cell: (one) => one.name },
+          { title: t("Whose"), cell: (one) => one.owner.name },
+          { title: t("What"), cell: (one) => KINDS[one.kind] },
+          { title: t("You|may"), cell: (one) => MAY[one.access].you },
+          { title: t("In your programs"), cell: (one) => (
+            <Checkbox aria-label={t("Show {name} of {owner} in your programs", { name: one.name, owner: one.owner.name })} checked={one.subscribed}
               onChange={(e) => show.mutate({ one, subscribed: e.currentTarget.checked })} />
           ) },
         ]} />
@@ -91,9 +96,9 @@ function NewCalendar({ home, close }: { home: Home; close: () => void }) {
   const [kind, setKind] = useState<Kind>("calendar");
   const make = useChange(() => request("post", `${home}/calendars`, { name, kind } satisfies Schemas["CalendarInput"]), close);
   return (
-    <Editor title="Add a calendar or an address book" opened onClose={close} busy={make.isPending} error={make.error} save="Add" onSave={() => make.mutate()}>
-      <TextInput label="Name" required value={name} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(make.error, "name")} data-autofocus />
-      <Select label="For" allowDeselect={false} value={kind} data={Object.entries(KINDS).map(([value, label]) => ({ value, label }))}
+    <Editor title={t("Add a calendar or an address book")} opened onClose={close} busy={make.isPending} error={make.error} save={t("Add")} onSave={() => make.mutate()}>
+      <TextInput label={t("Name")} required value={name} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(make.error, "name")} data-autofocus />
+      <Select label={t("For|what")} allowDeselect={false} value={kind} data={Object.entries(KINDS).map(([value, label]) => ({ value, label }))}
         onChange={(value) => setKind((value ?? "calendar") as Kind)} />
     </Editor>
   );

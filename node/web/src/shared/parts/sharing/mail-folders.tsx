@@ -2,6 +2,7 @@ import { Button, Group, Paper, Stack, Text, TextInput, Title } from "@mantine/co
 import { useState } from "react";
 
 import { request, type Schemas } from "../../api/client";
+import { t } from "../../language";
 import { Editor } from "../editor";
 import { fieldError, Loaded } from "../feedback";
 import { Listing } from "../listing";
@@ -27,22 +28,22 @@ export function MailFolders({ home, kind }: { home: Home; kind: "person" | "shar
             <Paper withBorder p="md">
               <Stack>
                 <Group justify="space-between">
-                  <Title order={2} size="h4">Folders of mail</Title>
-                  {kind === "public" && <Button variant="default" onClick={() => setAdding(true)}>Add a folder</Button>}
+                  <Title order={2} size="h4">{t("Folders of mail")}</Title>
+                  {kind === "public" && <Button variant="default" onClick={() => setAdding(true)}>{t("Add a folder")}</Button>}
                 </Group>
-                <Text size="sm">Mail programs show them below “{kind === "public" ? "Public" : "Shared"}”. A new folder is shared like the one above it.</Text>
+                <Text size="sm">{t("Mail programs show them below “{folder}”. A new folder is shared like the one above it.", { folder: kind === "public" ? `Public` : `Shared` })}</Text>
                 {found.items.length > 0 && (
-                  <Listing label="Folders of mail" rows={found.items} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
+                  <Listing label={t("Folders of mail")} rows={found.items} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
                     columns={[
-                      { title: "Name", cell: (one) => one.name },
-                      { title: "Messages", cell: (one) => one.messages },
-                      { title: "Shared with", cell: (one) => sharedWith(one.shares) },
+                      { title: t("Name"), cell: (one) => one.name },
+                      { title: t("Messages"), cell: (one) => one.messages },
+                      { title: t("Shared with"), cell: (one) => sharedWith(one.shares) },
                     ]} />
                 )}
               </Stack>
             </Paper>
             <Paper withBorder p="md">
-              <Shares home={home} folder="0" shares={found.all} events title="Who sees all folders, calendars and address books" />
+              <Shares home={home} folder="0" shares={found.all} events title={t("Who sees all folders, calendars and address books")} />
             </Paper>
             {adding && <PublicFolder home={home} close={() => setAdding(false)} />}
             {open && kind === "public" && <PublicFolder home={home} folder={open} close={close} />}
@@ -61,13 +62,13 @@ function PublicFolder({ home, folder, close }: { home: Home; folder?: Folder; cl
   const path = folder ? `${home}/folders/${folder.id}` : `${home}/folders`;
   const save = useChange(() => request(folder ? "put" : "post", path, { name } satisfies Schemas["MailFolderName"]), close);
   return (
-    <Editor title={folder?.name ?? "Add a folder of mail"} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
+    <Editor title={folder?.name ?? t("Add a folder of mail")} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
       extra={folder && (
-        <RemoveButton what={folder.name} consequence="All messages in it go with it, for everybody." onRemoved={close} remove={() => request("delete", path)} />
+        <RemoveButton what={folder.name} consequence={t("All messages in it go with it, for everybody.")} onRemoved={close} remove={() => request("delete", path)} />
       )}>
-      <TextInput label="Name" description="Levels are separated by /" required value={name} onChange={(e) => setName(e.currentTarget.value)}
+      <TextInput label={t("Name")} description={t("Levels are separated by /")} required value={name} onChange={(e) => setName(e.currentTarget.value)}
         error={fieldError(save.error, "name")} data-autofocus />
-      {folder && <Shares home={home} folder={folder.id} shares={folder.shares} events={false} title="Who sees it" />}
+      {folder && <Shares home={home} folder={folder.id} shares={folder.shares} events={false} title={t("Who sees it")} />}
     </Editor>
   );
 }

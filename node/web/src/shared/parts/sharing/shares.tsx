@@ -2,6 +2,7 @@ import { Button, Group, Paper, Select, Stack, Text, TextInput } from "@mantine/c
 import { type ReactNode, useState } from "react";
 
 import { request, type Schemas } from "../../api/client";
+import { t } from "../../language";
 import { ProblemAlert } from "../feedback";
 import { type Home, useChange } from "./home";
 
@@ -9,10 +10,10 @@ type Level = Schemas["AccessLevel"];
 
 /** What somebody may do, in words. */
 export const MAY: Record<Level, { they: string; you: string }> = {
-  busy: { they: "sees busy times", you: "see busy times" },
-  read: { they: "sees it", you: "see it" },
-  write: { they: "changes it", you: "change it" },
-  own: { they: "manages it", you: "manage it" },
+  busy: { they: t("sees busy times"), you: t("see busy times") },
+  read: { they: t("sees it"), you: t("see it") },
+  write: { they: t("changes it"), you: t("change it") },
+  own: { they: t("manages it"), you: t("manage it") },
 };
 
 /** One of those who have a right, with what can be done about that. */
@@ -48,28 +49,28 @@ export function Shares(props: { home: Home; folder: string; shares: Schemas["Sha
   const share = useChange((body: Schemas["ShareInput"]) => request("post", path, body), () => setWho(""));
   const stop = useChange((id: string) => request("delete", `${path}/${id}`));
   const levels = Object.entries(MAY).filter(([value]) => props.events || value !== "busy").map(([value, { they }]) => ({ value, label: they }));
-  const title = props.title ?? "Who else sees it";
+  const title = props.title ?? t("Who else sees it");
   const give = () => share.mutate({ who, access: level });
   return (
     <Stack gap="xs">
       <Text fw={600} size="sm">{title}</Text>
-      {props.shares.length === 0 && <Text size="sm" c="dimmed">Nobody.</Text>}
+      {props.shares.length === 0 && <Text size="sm" c="dimmed">{t("Nobody.")}</Text>}
       <Stack gap="xs" role="list" aria-label={title}>
         {props.shares.map(({ who: one, access }) => (
           <Holder key={one.id} who={one}>
-            <Select w={170} aria-label={`What ${one.name} may do`} allowDeselect={false} data={levels} value={access} disabled={share.isPending}
+            <Select w={170} aria-label={t("What {name} may do", { name: one.name })} allowDeselect={false} data={levels} value={access} disabled={share.isPending}
               onChange={(value) => value && share.mutate({ who: one.id, access: value as Level })} />
             <Button variant="subtle" color="red" loading={stop.isPending && stop.variables === one.id} onClick={() => stop.mutate(one.id)}
-              aria-label={`Stop sharing with ${one.name}`}>Stop</Button>
+              aria-label={t("Stop sharing with {name}", { name: one.name })}>{t("Stop|sharing")}</Button>
           </Holder>
         ))}
       </Stack>
       <Group align="flex-end">
-        <Who label="Share it with" description="Address or name of a colleague or a group; @domain for all" value={who} set={setWho} give={give} />
-        <Select w={170} label="Who then" allowDeselect={false} data={levels} value={level} onChange={(value) => value && setLevel(value as Level)} />
-        <Button variant="default" disabled={who.trim() === ""} loading={share.isPending} onClick={give}>Share</Button>
+        <Who label={t("Share it with")} description={t("Address or name of a colleague or a group; @domain for all")} value={who} set={setWho} give={give} />
+        <Select w={170} label={t("Who then")} allowDeselect={false} data={levels} value={level} onChange={(value) => value && setLevel(value as Level)} />
+        <Button variant="default" disabled={who.trim() === ""} loading={share.isPending} onClick={give}>{t("Share")}</Button>
       </Group>
-      <Text size="xs" c="dimmed">Who manages it also shares and renames it.{props.events && " Of private events they all know only the times."}</Text>
+      <Text size="xs" c="dimmed">{t("Who manages it also shares and renames it.")} {props.events && t("Of private events they all know only the times.")}</Text>
       <ProblemAlert error={share.error ?? stop.error} />
     </Stack>
   );
@@ -80,26 +81,26 @@ export function Deputies({ home, deputies, members }: { home: Home; deputies: Sc
   const [who, setWho] = useState("");
   const name = useChange(() => request("post", `${home}/deputies`, { who } satisfies Schemas["DeputyInput"]), () => setWho(""));
   const dismiss = useChange((id: string) => request("delete", `${home}/deputies/${id}`));
-  const title = members ? "Members" : "Deputies";
+  const title = members ? t("Members") : t("Deputies");
   return (
     <Stack gap="xs">
       <Text fw={600} size="sm">{title}</Text>
       <Text size="sm">
         {members
-          ? "They have all its folders among their own, and send as it. The folder “Who did what” tells them of each other."
-          : "They send mail from this address, named as its senders, and invite and answer in the calendars that they may change. They see only what is shared with them."}
+          ? t("They have all its folders among their own, and send as it. The folder “Who did what” tells them of each other.")
+          : t("They send mail from this address, named as its senders, and invite and answer in the calendars that they may change. They see only what is shared with them.")}
       </Text>
       <Stack gap="xs" role="list" aria-label={title}>
         {deputies.map((one) => (
           <Holder key={one.id} who={one}>
             <Button variant="subtle" color="red" loading={dismiss.isPending && dismiss.variables === one.id} onClick={() => dismiss.mutate(one.id)}
-              aria-label={`Take ${one.name} out of the ${title.toLowerCase()}`}>Take out</Button>
+              aria-label={members ? t("Take {name} out of the members", { name: one.name }) : t("Take {name} out of the deputies", { name: one.name })}>{t("Take out")}</Button>
           </Holder>
         ))}
       </Stack>
       <Group align="flex-end">
-        <Who label={members ? "New member" : "New deputy"} description="Address or name of a colleague or a group" value={who} set={setWho} give={() => name.mutate()} />
-        <Button variant="default" disabled={who.trim() === ""} loading={name.isPending} onClick={() => name.mutate()}>{members ? "Add the member" : "Add the deputy"}</Button>
+        <Who label={members ? t("New member") : t("New deputy")} description={t("Address or name of a colleague or a group")} value={who} set={setWho} give={() => name.mutate()} />
+        <Button variant="default" disabled={who.trim() === ""} loading={name.isPending} onClick={() => name.mutate()}>{members ? t("Add the member") : t("Add the deputy")}</Button>
       </Group>
       <ProblemAlert error={name.error ?? dismiss.error} />
     </Stack>

@@ -1,0 +1,14 @@
+import { Anchor } from "@mantine/core";
+import { Link, useNavigate } from "@tanstack/react-router";
+
+import { AccountPage as Account } from "../../shared/account/account";
+import { useSessionChange } from "../../shared/session";
+
+export function AccountPage() {
+  const change = useSessionChange();
+  const navigate = useNavigate();
+  return (
+    <Account signedOff={() => { change(null); return navigate({ to: "/sign-on" }); }}
+      about={<><Anchor component={Link} to="/sorting">Mail rules and out of office</Anchor> · <Anchor component={Link} to="/sharing">Shared mail and deputies</Anchor></>} />
+  );
+}

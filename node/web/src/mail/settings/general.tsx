@@ -1,0 +1,87 @@
+import { Button, Group, NativeSelect, Paper, Progress, SimpleGrid, Stack, Switch, Text, Title } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import type { ReactNode } from "react";
+
+import { bytes } from "../../shared/format";
+import { LANGUAGES, locale, plural, t } from "../../shared/language";
+import { Page } from "../../shared/parts/page";
+import { call, type Got } from "../jmap/client";
+import { prefer, type Preferences, usePreferences } from "../preferences";
+
+const FORMATS = ["en-GB", "en-US", "de-DE", "de-AT", "de-CH", "fr-FR", "es-ES", "it-IT", "nl-NL", "pl-PL", "cs-CZ", "sv-SE"];
+const UNDO = [0, 5, 15, 30];
+/** An evening whose day and month cannot be taken for each other. */
+const EXAMPLE = Date.UTC(2030, 11, 24, 18, 30);
+
+/** Texts are chosen before the first one is drawn. */
+const preferAnew = async (change: Partial<Preferences>) => (await prefer(change)) && location.reload();
+
+export function GeneralPage() {
+  const now = usePreferences();
+  const browsers = { value: "", label: t("As the browser says") };
+  const nameOf = (code: string) => new Intl.DisplayNames(code, { type: "language" }).of(code) ?? code;
+  const example = (tag: string) => new Date(EXAMPLE).toLocaleString(tag, { dateStyle: "short", timeStyle: "short", timeZone: "UTC" });
+  // the first of January 2024 was a Monday
+  const day = (number: number) => new Date(2024, 0, number).toLocaleDateString(locale, { weekday: "long" });
+  const zones = [...new Set([...Intl.supportedValuesOf("timeZone"), "UTC", now.timeZone])].filter(Boolean);
+  const toggle = (name: "conversations" | "keys" | "plainText", label: string, description: string) => (
+    <Switch label={label} description={description} checked={now[name]} onChange={(e) => void prefer({ [name]: e.currentTarget.checked })} />
+  );
+  return (
+    <Page title={t("Settings")} about={t("They hold at every computer, and are saved as you change them.")}>
+      <Part title={t("Language and time")}>
+        <SimpleGrid cols={{ base: 1, sm: 2 }}>
+          <NativeSelect label={t("Language")} value={now.language} data={[browsers, ...LANGUAGES.map((value) => ({ value, label: nameOf(value) }))]}
+            onChange={(e) => void preferAnew({ language: e.currentTarget.value })} />
+          <NativeSelect label={t("Dates and numbers")} value={now.formats} data={[browsers, ...FORMATS.map((value) => ({ value, label: `${example(value)} – ${nameOf(value)}` }))]}
+            onChange={(e) => void preferAnew({ formats: e.currentTarget.value })} />
+          <NativeSelect label={t("Time zone")} value={now.timeZone} data={[browsers, ...zones.map((value) => ({ value, label: value.replaceAll("_", " ") }))]}
+            onChange={(e) => void prefer({ timeZone: e.currentTarget.value })} />
+          <NativeSelect label={t("First day of the week")} value={now.firstDay} data={[1, 6, 7].map((number) => ({ value: String(number), label: day(number) }))}
+            onChange={(e) => void prefer({ firstDay: Number(e.currentTarget.value) })} />
+        </SimpleGrid>
+      </Part>
+      <Part title={t("Reading and writing")}>
+        <SimpleGrid cols={{ base: 1, sm: 2 }}>
+          <NativeSelect label={t("Colours")} value={now.scheme} onChange={(e) => void prefer({ scheme: e.currentTarget.value as Preferences["scheme"] })}
+            data={[{ ...browsers, value: "auto" }, { value: "light", label: t("Light") }, { value: "dark", label: t("Dark") }]} />
+          <NativeSelect label={t("Time to undo sending")} value={now.undoSeconds} onChange={(e) => void prefer({ undoSeconds: Number(e.currentTarget.value) })}
+            data={UNDO.map((n) => ({ value: String(n), label: n === 0 ? t("None: it goes at once") : plural(n, "{n} second", "{n} seconds") }))} />
+        </SimpleGrid>
+        {toggle("conversations", t("Conversations"), t("A message and its answers are one entry of the list"))}
+        {toggle("keys", t("Keys of one letter"), t("Such as e to archive; ? shows them all"))}
+        {toggle("plainText", t("Write plain text"), t("New messages have no formatting"))}
+      </Part>
+      {now.picturesFrom.length > 0 && (
+        <Part title={t("Senders whose pictures are always shown")}>
+          {now.picturesFrom.map((sender) => (
+            <Group key={sender} justify="space-between" wrap="nowrap">
+              <Text size="sm" className="wrap" dir="auto">{sender}</Text>
+              <Button variant="default" size="xs" flex="none" aria-label={t("Ask again for {sender}", { sender })}
+                onClick={() => void prefer({ picturesFrom: now.picturesFrom.filter((one) => one !== sender) })}>{t("Ask again")}</Button>
+            </Group>
+          ))}
+        </Part>
+      )}
+      <Space />
+    </Page>
+  );
+}
+
+function Part({ title, children }: { title: string; children: ReactNode }) {
+  return <Paper withBorder p="md"><Stack><Title order={2} size="h4">{title}</Title>{children}</Stack></Paper>;
+}
+
+/** How full the mailbox is, where it has a limit. */
+function Space() {
+  const quotas = useQuery({ queryKey: ["quota"], queryFn: () => call<Got<{ resourceType: string; used: number; hardLimit: number }>>("Quota/get", { ids: null }) });
+  const quota = quotas.data?.list.find((one) => one.resourceType === "octets");
+  if (!quota) return null;
+  const text = t("{used} of {limit} are used", { used: bytes(quota.used), limit: bytes(quota.hardLimit) });
+  return (
+    <Part title={t("Space")}>
+      <Progress value={Math.min(100, (100 * quota.used) / quota.hardLimit)} aria-label={text} />
+      <Text size="sm">{text}</Text>
+    </Part>
+  );
+}

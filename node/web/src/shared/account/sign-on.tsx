@@ -1,0 +1,84 @@
+import { Alert, Button, Checkbox, Divider, PasswordInput, Stack, Text, TextInput } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
+import { type FormEvent, useState } from "react";
+
+import { api, Problem } from "../api/client";
+import { t } from "../language";
+import { fieldError, ProblemAlert } from "../parts/feedback";
+import { NewPasswordFields, noNewPassword } from "../parts/new-password";
+import type { WhoAmI } from "../session";
+import { byTicket } from "../ticket";
+
+/** Name and password with all that may follow, or the computer's ticket. */
+export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boolean; name?: string; asksWhere?: boolean }) {
+  const [name, setName] = useState(props.name ?? "");
+  const [isPublic, setPublic] = useState(false);
+  const [password, setPassword] = useState("");
+  const [code, setCode] = useState("");
+  const [asksForCode, setAsksForCode] = useState(false);
+  // Set once the password was right, but has expired: what a new one must be like.
+  const [expired, setExpired] = useState<string | null>(null);
+  const [renewed, setRenewed] = useState(noNewPassword);
+  const form = useMutation({
+    mutationFn: () => api("post", "/session", { body: { name: name.trim(), password, code: code.trim(), ...(props.asksWhere && { public: isPublic }), new_password: expired === null ? "" : renewed.next } }),
+    onSuccess: props.done,
+    onError: (error) => {
+      setCode("");
+      const problem = error instanceof Problem ? error.code : "";
+      // the password was right: what is missing is the code, or a new password
+      if (problem === "second_factor") setAsksForCode(true);
+      else if (problem === "password_expired") setExpired((error as Problem).remedy);
+      else if (problem !== "invalid") {
+        setAsksForCode(false);
+        setExpired(null);
+        setPassword("");
+      }
+    },
+  });
+  const ticket = useMutation({ mutationFn: byTicket, onSuccess: props.done });
+  const submit = (event: FormEvent) => {
+    event.preventDefault();
+    ticket.reset();
+    if (expired === null || (renewed.next !== "" && renewed.next === renewed.again)) form.mutate();
+  };
+  return (
+    <>
+      <form onSubmit={submit}>
+        <Stack>
+          <TextInput label={t("Name or address")} value={name} onChange={(e) => setName(e.currentTarget.value)}
+            autoComplete="username" autoCapitalize="none" spellCheck={false} required withAsterisk={false} autoFocus={!props.name} />
+          <PasswordInput label={t("Password")} value={password} onChange={(e) => setPassword(e.currentTarget.value)}
+            autoComplete="current-password" required withAsterisk={false} autoFocus={!!props.name} />
+          {expired !== null && (
+            <>
+              <Alert color="yellow" variant="light" role="status" title={t("Your password has expired")}>{expired}</Alert>
+              <NewPasswordFields password={renewed} set={setRenewed} name={name} inDirectory error={fieldError(form.error, "new_password")} autoFocus />
+            </>
+          )}
+          {asksForCode && (
+            <TextInput label={t("Code of your authenticator, or a recovery code")} value={code} onChange={(e) => setCode(e.currentTarget.value)}
+              autoComplete="one-time-code" autoCapitalize="none" spellCheck={false} required withAsterisk={false} autoFocus />
+          )}
+          {props.asksWhere && (
+            <Checkbox label={t("This is a public computer")} description={t("Nothing of your mail is kept on it")} checked={isPublic} onChange={(e) => setPublic(e.currentTarget.checked)} />
+          )}
+          {!(form.error instanceof Problem && form.error.code === "password_expired") && <ProblemAlert error={form.error} />}
+          <Button type="submit" loading={form.isPending} fullWidth>{expired === null ? t("Sign on") : t("Change the password and sign on")}</Button>
+        </Stack>
+      </form>
+      {props.tickets && (
+        <>
+          <Divider label={t("or")} />
+          <Button variant="default" loading={ticket.isPending} onClick={() => { form.reset(); ticket.mutate(); }}>
+            {t("Use this computer’s sign-on")}
+          </Button>
+        </>
+      )}
+      {ticket.error && (
+        <Text size="sm" c="red" role="alert">
+          {t("Your browser did not send a valid ticket. It must trust this address for integrated sign-on, and the computer must be a member of the domain. Use name and password instead.")}
+        </Text>
+      )}
+    </>
+  );
+}
