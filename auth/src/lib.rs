@@ -65,7 +65,10 @@ pub use prove::{
 };
 pub use reason::Reason;
 pub use remember::{
-    failures::FailureRecord, last_sign_on::SignedOn, password_record::PasswordState,
+    failures::FailureRecord,
+    last_sign_on::SignedOn,
+    password_record::PasswordState,
+    sessions::{Computer, Seat, Terms},
 };
 pub use sasl::{Exchange, Step, TokenRefusal, TokenVerifier};
 pub use strength::{PASSWORD_MIN, PasswordRules, password_problem};

@@ -15,6 +15,8 @@ pub enum Service {
     Pop3,
     /// Calendars and contacts.
     Dav,
+    /// Programs that speak JMAP with a name and a password. Our pages are [`Service::Http`] there, too.
+    Jmap,
 }
 
 impl Service {
@@ -27,12 +29,13 @@ impl Service {
             Self::Http => "HTTP",
             Self::Pop3 => "POP3",
             Self::Dav => "CalDAV",
+            Self::Jmap => "JMAP",
         }
     }
 
     /// All of them.
     pub const ALL: &[Self] =
-        &[Self::Imap, Self::Pop3, Self::Submission, Self::Ldap, Self::Http, Self::Dav];
+        &[Self::Imap, Self::Pop3, Self::Submission, Self::Ldap, Self::Http, Self::Dav, Self::Jmap];
 
     /// How it is called in rules and in lists of services that a password is for.
     pub const fn word(self) -> &'static str {
@@ -43,6 +46,7 @@ impl Service {
             Self::Http => "http",
             Self::Pop3 => "pop3",
             Self::Dav => "dav",
+            Self::Jmap => "jmap",
         }
     }
 
@@ -57,7 +61,7 @@ impl Service {
             Self::Imap => "imap",
             Self::Submission => "smtp",
             Self::Ldap => "ldap",
-            Self::Http | Self::Dav => "HTTP",
+            Self::Http | Self::Dav | Self::Jmap => "HTTP",
             Self::Pop3 => "pop",
         }
     }
@@ -70,7 +74,7 @@ impl Service {
             Self::Imap => &["imap"],
             Self::Submission => &["smtp", "SMTPSVC"],
             Self::Ldap => &["ldap"],
-            Self::Http | Self::Dav => &["HTTP"],
+            Self::Http | Self::Dav | Self::Jmap => &["HTTP"],
             Self::Pop3 => &["pop"],
         }
     }
@@ -216,7 +220,7 @@ pub const MECHANISMS: &[MechanismSpec] = &[
     MechanismSpec {
         mechanism: Mechanism::Basic,
         name: "Basic",
-        services: &[Service::Http, Service::Dav],
+        services: &[Service::Http, Service::Dav, Service::Jmap],
         needs_tls: true,
         needs_keytab: false,
     },

@@ -501,6 +501,29 @@ impl Directory {
 
     /// Accounts for an administrator, by name: the page and how many there are in all.
     pub fn list(&self, listing: &Listing) -> (Vec<Arc<Account>>, usize) {
+        let (mut page, mut total) = (Vec::new(), 0);
+        let wanted = listing.offset..listing.offset.saturating_add(listing.limit.min(MAX_PAGE));
+        self.listed(listing, |entry| {
+            page.extend(wanted.contains(&total).then(|| entry.clone()));
+            total += 1;
+        });
+        (page.iter().filter_map(PersonEntry::account).map(Arc::new).collect(), total)
+    }
+
+    /// As [`Directory::list`], by `key` first, which may read the directory.
+    pub fn list_by<K: Ord>(
+        &self,
+        listing: &Listing,
+        key: impl Fn(&crate::AccountView<'_>) -> K,
+    ) -> (Vec<Arc<Account>>, usize) {
+        let mut all = Vec::new();
+        self.listed(listing, |entry| all.push(entry.clone()));
+        all.sort_by_cached_key(|entry| key(&entry.view()));
+        let page = all.iter().skip(listing.offset).take(listing.limit.min(MAX_PAGE));
+        (page.filter_map(PersonEntry::account).map(Arc::new).collect(), all.len())
+    }
+
+    fn listed(&self, listing: &Listing, mut add: impl FnMut(&PersonEntry)) {
         let fits = |entry: &&PersonEntry| {
             let account = entry.view();
             listing.domain.is_none_or(|domain| domain == account.domain)
@@ -508,12 +531,6 @@ impl Directory {
                 && listing.made_before.is_none_or(|before| account.created < before)
                 && listing.cause.is_none_or(|cause| account.state == StateView::Disabled(cause))
                 && !listing.without.contains(&account.id)
-        };
-        let (mut page, mut total) = (Vec::new(), 0);
-        let wanted = listing.offset..listing.offset.saturating_add(listing.limit.min(MAX_PAGE));
-        let mut add = |entry: &PersonEntry| {
-            page.extend(wanted.contains(&total).then(|| entry.clone()));
-            total += 1;
         };
         self.read(|index| {
             if listing.contains.trim().is_empty() {
@@ -524,7 +541,6 @@ impl Directory {
             found.sort_by_key(|entry| entry.name_and_id());
             found.into_iter().for_each(&mut add);
         });
-        (page.iter().filter_map(PersonEntry::account).map(Arc::new).collect(), total)
     }
 
     /// All users, of all domains, by name; each is copied when its turn comes.

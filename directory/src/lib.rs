@@ -5,6 +5,7 @@
 #![forbid(unsafe_code)]
 
 mod account;
+mod appearance;
 mod audit;
 mod booking;
 mod change;
@@ -38,6 +39,7 @@ mod testing;
 mod times;
 
 pub use account::*;
+pub use appearance::{Allow, Appearance, Link};
 pub use booking::Booking;
 pub use change::*;
 pub use cluster::*;

@@ -175,6 +175,12 @@ pub fn matches(pattern: &str, name: &str) -> bool {
     pattern.iter().skip(p).all(|&c| c == '*')
 }
 
+/// What a text is sorted by: its letters, without case and accents.
+pub fn in_alphabet(text: &str) -> String {
+    let plain = text.nfd().filter(|one| !unicode_normalization::char::is_combining_mark(*one));
+    plain.flat_map(char::to_lowercase).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

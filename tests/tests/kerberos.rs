@@ -349,7 +349,7 @@ fn users_change_their_passwords_at_the_controller_expired_ones_too() {
             match (got, refused) {
                 (Ok(identity), None) => {
                     assert_eq!(identity.account.name, *name);
-                    let session = site.auth.create_session(&identity).await?;
+                    let session = site.auth.create_session(&identity, web.address.into()).await?;
                     assert!(site.auth.session(&session, web.address).is_some());
                     assert!(site.password(name, new).await.is_ok(), "{}", site.explanation());
                     let old = site.password(name, old).await.err();

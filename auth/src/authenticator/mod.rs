@@ -10,14 +10,15 @@ use std::{
 
 use posthouse_cluster::Environment;
 use posthouse_directory::{
-    AccountId, Actor, Change, ChangeError, Directory, PasswordVerifier, Space, Update, key,
+    AccountId, Actor, Change, ChangeError, Directory, DomainId, PasswordVerifier, Space, Update,
+    key,
 };
 use tokio::sync::broadcast::{self, error::RecvError};
 use zeroize::Zeroizing;
 
 use crate::{
-    AuthOptions, ChannelHolder, Exchange, FailureRecord, Identity, MECHANISMS, Mechanism,
-    MechanismSpec, Origin, Reason, Service, Standing,
+    AuthOptions, ChannelHolder, Computer, Exchange, FailureRecord, Identity, MECHANISMS, Mechanism,
+    MechanismSpec, Origin, Reason, Seat, Service, Standing, Terms,
     decide::{leavers, lockout::Subject},
     inner::{Failure, Inner, Tuning},
     people::People,
@@ -163,16 +164,16 @@ impl Authenticator {
 
     /// Makes a web session for a signed-on identity: an opaque token, replicated by its hash. Where the directory cannot
     /// be written, because this side of the cluster has no majority, the session is kept on this node only.
-    pub async fn create_session(&self, identity: &Identity) -> Result<String, Reason> {
-        let made = self.inner.sessions.create(&identity.grant, self.inner.now()).await;
+    pub async fn create_session(&self, identity: &Identity, seat: Seat) -> Result<String, Reason> {
+        let made = self.inner.sessions.create(&identity.grant, seat, self.inner.now()).await;
         made.map_err(|error| Reason::DirectoryDown(error.to_string()))
     }
 
     /// The identity behind a web session token that came from this address. Judged again each time: a disabled account is
-    /// signed out, and one whose password was changed since.
+    /// signed out, and one whose password was changed since. Asking does not keep it alive: see [`Authenticator::session_used`].
     pub fn session(&self, token: &str, address: IpAddr) -> Option<Identity> {
         let inner = &self.inner;
-        let grant = inner.sessions.find(token, inner.now())?;
+        let grant = inner.sessions.holding(token, address, inner.now())?;
         let place = (&*inner.admission.rules(), Service::Http, address);
         let judged = inner.judge(&grant, place);
         let account = judged.inspect_err(|cause| {
@@ -181,6 +182,21 @@ impl Authenticator {
         let account = account.ok()?;
         let rights = inner.people.rights(account.id);
         Some(Identity { account, mechanism: grant.mechanism, rights, grant, acting: None })
+    }
+
+    /// Somebody has pressed a key or clicked in a web session: its idle time begins anew, on all nodes.
+    pub async fn session_used(&self, token: &str, address: IpAddr) {
+        self.inner.sessions.used(token, address, self.inner.now()).await;
+    }
+
+    /// Whose computer a web session was begun at.
+    pub fn session_computer(&self, token: &str) -> Computer {
+        self.inner.sessions.computer(token, self.inner.now())
+    }
+
+    /// How long web sessions hold for the users of a domain.
+    pub fn session_terms(&self, domain: DomainId, computer: Computer) -> Terms {
+        Terms::of(&*self.inner.people, domain, computer)
     }
 
     /// Watches over a session of a protocol that keeps connections open.

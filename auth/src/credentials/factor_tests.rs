@@ -133,11 +133,11 @@ async fn turning_it_on_ends_the_other_sessions_and_uses_the_code_up() {
     let web = origin(Service::Http, true);
     let sign_on = || anna.auth.web_password("anna", "correct horse", None, &web);
     let (this, other) = (sign_on().await.unwrap(), sign_on().await.unwrap());
-    let other = anna.auth.create_session(&other).await.unwrap();
+    let other = anna.auth.create_session(&other, web.address.into()).await.unwrap();
     anna.fake.ephemerals.lock().retain(|(space, _), _| space != "totp-used");
     anna.turn_on().await;
     assert!(anna.auth.session(&other, web.address).is_none());
-    let here = anna.auth.create_session(&anna.auth.go_on(this)).await.unwrap();
+    let here = anna.auth.create_session(&anna.auth.go_on(this), web.address.into()).await.unwrap();
     assert!(anna.auth.session(&here, web.address).is_some());
     assert_eq!(anna.sign_on(&anna.code(0)).await, Err(Reason::SecondFactorWrong));
     assert_eq!(anna.sign_on(&anna.code(1)).await, Ok(()));

@@ -83,7 +83,7 @@ async fn a_password_that_must_be_changed_is_good_for_changing_it_only() {
     let same = renew(&auth, OLD, OLD, None).await.unwrap_err();
     assert!(same.to_string().contains("the same as before"), "{same}");
     let identity = renew(&auth, OLD, NEW, None).await.unwrap();
-    let session = auth.create_session(&identity).await.unwrap();
+    let session = auth.create_session(&identity, web.address.into()).await.unwrap();
     assert!(auth.session(&session, web.address).is_some());
     assert!(imap(&other_node, NEW).await.is_ok());
     assert_eq!(imap(&auth, OLD).await.unwrap_err(), Reason::WrongPassword);

@@ -53,7 +53,9 @@ impl AccessRule {
     }
 
     fn is_about(&self, service: Service) -> bool {
-        let named = self.services.iter().any(|word| word == service.word());
+        let has = |service: Service| self.services.iter().any(|word| word == service.word());
+        // whoever is kept from the pages is kept from what they speak
+        let named = has(service) || (service == Service::Jmap && has(Service::Http));
         !self.disabled && (self.services.is_empty() || named)
     }
 }

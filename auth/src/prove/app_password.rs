@@ -43,6 +43,7 @@ pub const APP_PASSWORD_SERVICES: &[Service] = &[
     Service::Ldap,
     Service::Http,
     Service::Dav,
+    Service::Jmap,
 ];
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

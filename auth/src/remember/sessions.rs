@@ -4,8 +4,9 @@
 //! on the node that made them, as long as others, and are lost with a restart of it.
 
 mod local;
+mod terms;
 
-use std::{sync::Arc, time::Duration};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use parking_lot::Mutex;
@@ -13,16 +14,37 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Actor, Change, ChangeError, key};
 use rand::RngCore;
 use ring::digest::{SHA256, digest};
+use serde::{Deserialize, Serialize};
 
 use crate::{grant::Grant, people::People};
 use local::{Kept, Key};
+pub use terms::{Computer, Seat, Terms};
 
 const SPACE: &str = "session";
+/// When a session was used last. Apart from the session, so that a late note cannot bring back one that has ended.
+const USED: &str = "session-used";
+/// A use is written down this often within the idle time, at most; a session holds that much longer.
+const NOTES: u32 = 10;
 const TOKEN_LEN: usize = 32;
 /// How long a sign-on waits for the directory.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// Ends of sessions that are made up for with one write.
 const MAX_MADE_UP: usize = 64;
+
+/// What is kept of a session. Earlier releases kept the grant alone.
+#[derive(Serialize, Deserialize)]
+struct Session {
+    #[serde(flatten)]
+    grant: Grant,
+    seat: Option<Seat>,
+    begun: Option<Timestamp>,
+}
+
+impl Session {
+    fn computer(&self) -> Computer {
+        self.seat.map(|seat| seat.computer).unwrap_or_default()
+    }
+}
 
 pub(crate) struct Sessions {
     people: Arc<dyn People>,
@@ -30,25 +52,32 @@ pub(crate) struct Sessions {
     own: Mutex<Kept<Arc<Vec<u8>>>>,
     /// Sessions that ended here and that the directory still has.
     ended: Mutex<Kept<AccountId>>,
+    /// Uses that were noted here, whether the directory took them or not.
+    used: Mutex<Kept<Timestamp>>,
 }
 
 impl Sessions {
     pub(crate) fn new(people: Arc<dyn People>) -> Self {
-        Self { people, own: Mutex::default(), ended: Mutex::default() }
+        Self { people, own: Mutex::default(), ended: Mutex::default(), used: Mutex::default() }
     }
 
     /// Makes a session; the token leaves once a majority has its hash, or this node where there is no majority.
     pub(crate) async fn create(
         &self,
-        session: &Grant,
+        grant: &Grant,
+        seat: Seat,
         now: Timestamp,
     ) -> Result<String, ChangeError> {
         let mut token = [0; TOKEN_LEN];
         rand::rng().fill_bytes(&mut token);
         let key = hash(&token);
-        let value = serde_json::to_vec(session).map_err(|e| ChangeError::Storage(e.to_string()))?;
+        let session = Session { grant: grant.clone(), seat: Some(seat), begun: Some(now) };
+        let value =
+            serde_json::to_vec(&session).map_err(|e| ChangeError::Storage(e.to_string()))?;
         let expires = now.after(self.length());
-        if let Err(error) = self.put(&key, Some(value.clone()), expires, session.account).await {
+        if let Err(error) =
+            self.put((SPACE, &key), Some(value.clone()), expires, grant.account).await
+        {
             if !may_stay_here(&error) {
                 return Err(error);
             }
@@ -61,7 +90,65 @@ impl Sessions {
         Ok(URL_SAFE_NO_PAD.encode(token))
     }
 
-    pub(crate) fn find(&self, token: &str, now: Timestamp) -> Option<Grant> {
+    /// What a session was begun with, if it holds now and for this address.
+    pub(crate) fn holding(&self, token: &str, address: IpAddr, now: Timestamp) -> Option<Grant> {
+        self.judged(token, address, now).map(|(session, _)| session.grant)
+    }
+
+    /// The session and its idle time.
+    fn judged(
+        &self,
+        token: &str,
+        address: IpAddr,
+        now: Timestamp,
+    ) -> Option<(Session, Option<Duration>)> {
+        let session = self.find(token, now)?;
+        // it goes on when the client is back
+        if self.people.flag(key::WEB_SAME_NETWORK)
+            && !session.seat.is_some_and(|seat| seat.is_near(address))
+        {
+            return None;
+        }
+        let domain = self.people.account(session.grant.account)?.domain;
+        let Terms { length, idle } = Terms::of(&*self.people, domain, session.computer());
+        let is_old = session.begun.is_some_and(|begun| begun.after(length) <= now);
+        let is_left = idle.is_some_and(|idle| {
+            let last = self.last_use(token, &session, now);
+            last.is_some_and(|last| last.after(idle + idle / NOTES) <= now)
+        });
+        (!is_old && !is_left).then_some((session, idle))
+    }
+
+    fn last_use(&self, token: &str, session: &Session, now: Timestamp) -> Option<Timestamp> {
+        let key = hash(&decode(token)?);
+        let anywhere = self.people.ephemeral(USED, &key);
+        let anywhere = anywhere.and_then(|value| serde_json::from_slice(&value).ok());
+        session.begun.max(anywhere).max(self.used.lock().get(&key, now))
+    }
+
+    /// Notes a use of a session that holds, unless one was noted a short while ago.
+    pub(crate) async fn used(&self, token: &str, address: IpAddr, now: Timestamp) {
+        let (Some(plain), Some((session, Some(idle)))) =
+            (decode(token), self.judged(token, address, now))
+        else {
+            return;
+        };
+        if self.last_use(token, &session, now).is_some_and(|last| now < last.after(idle / NOTES)) {
+            return;
+        }
+        let (key, expires) = (hash(&plain), now.after(self.length()));
+        self.used.lock().put(key, now, expires, now);
+        let (value, account) = (serde_json::to_vec(&now).ok(), session.grant.account);
+        if let Err(error) = self.put((USED, &key), value, expires, account).await {
+            tracing::debug!(%error, "the use of a web session is known on this node only");
+        }
+    }
+
+    pub(crate) fn computer(&self, token: &str, now: Timestamp) -> Computer {
+        self.find(token, now).map(|session| session.computer()).unwrap_or_default()
+    }
+
+    fn find(&self, token: &str, now: Timestamp) -> Option<Session> {
         let key = hash(&decode(token)?);
         if self.ended.lock().get(&key, now).is_some() {
             return None;
@@ -81,10 +168,11 @@ impl Sessions {
         if self.people.ephemeral(SPACE, &key).is_none() {
             return Ok(());
         }
-        let ended = self.put(&key, None, now, session.account).await;
+        let account = session.grant.account;
+        let ended = self.put((SPACE, &key), None, now, account).await;
         match &ended {
             Ok(()) => self.make_up(now).await,
-            Err(_) => self.ended.lock().put(key, session.account, now.after(self.length()), now),
+            Err(_) => self.ended.lock().put(key, account, now.after(self.length()), now),
         }
         ended
     }
@@ -93,7 +181,7 @@ impl Sessions {
     async fn make_up(&self, now: Timestamp) {
         let waiting = self.ended.lock().some(MAX_MADE_UP, now);
         for (key, account) in waiting {
-            if self.put(&key, None, now, account).await.is_err() {
+            if self.put((SPACE, &key), None, now, account).await.is_err() {
                 return;
             }
             self.ended.lock().remove(&key);
@@ -106,7 +194,7 @@ impl Sessions {
 
     async fn put(
         &self,
-        key: &Key,
+        (space, key): (&str, &Key),
         value: Option<Vec<u8>>,
         expires: Timestamp,
         account: AccountId,
@@ -115,7 +203,7 @@ impl Sessions {
             return Err(ChangeError::NoMajority(String::new()));
         }
         let change = Change::PutEphemeral {
-            space: SPACE.to_owned(),
+            space: space.to_owned(),
             key: key.to_vec(),
             value,
             expires,
@@ -153,11 +241,16 @@ fn decode(token: &str) -> Option<[u8; TOKEN_LEN]> {
 
 #[cfg(test)]
 mod tests {
+    use posthouse_directory::Appearance;
+
     use super::*;
     use crate::{
         Mechanism,
         fake::{Fake, user},
     };
+
+    const SEAT: Seat =
+        Seat { address: IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), computer: Computer::Unknown };
 
     fn grant(account: AccountId) -> Grant {
         let mechanism = Mechanism::Password;
@@ -173,10 +266,10 @@ mod tests {
         let start = posthouse_cluster::Environment::real().clock.now();
         let later = start.after(Duration::from_secs(3_700));
 
-        let replicated = sessions.create(&session, start).await.unwrap();
+        let replicated = sessions.create(&session, SEAT, start).await.unwrap();
         fake.set_down(true);
-        let own = sessions.create(&session, start).await.unwrap();
-        assert_eq!(sessions.find(&own, start).unwrap().account, anna.id);
+        let own = sessions.create(&session, SEAT, start).await.unwrap();
+        assert_eq!(sessions.find(&own, start).unwrap().grant.account, anna.id);
         assert!(sessions.find(&own, later).is_none(), "it lives as long as any other");
         let elsewhere = Sessions::new(fake.clone());
         assert!(elsewhere.find(&own, start).is_none(), "no other node knows it");
@@ -187,7 +280,7 @@ mod tests {
         assert!(sessions.find(&replicated, start).is_none(), "it is over where it ended");
         assert!(elsewhere.find(&replicated, start).is_some(), "others cannot know yet");
         fake.set_down(false);
-        sessions.create(&session, start).await.unwrap();
+        sessions.create(&session, SEAT, start).await.unwrap();
         assert!(
             elsewhere.find(&replicated, start).is_none(),
             "they hear of it as soon as they can"
@@ -201,9 +294,82 @@ mod tests {
         let sessions = Sessions::new(fake);
         let began = std::time::Instant::now();
         let session = grant(user("anna", None).id);
-        let token = sessions.create(&session, Timestamp(0)).await.unwrap();
+        let token = sessions.create(&session, SEAT, Timestamp(0)).await.unwrap();
         assert!(began.elapsed() < PATIENCE + Duration::from_secs(2));
         assert!(sessions.find(&token, Timestamp(1)).is_some());
+    }
+
+    /// Two nodes and a session of anna's that begins now.
+    async fn begun(seat: Seat) -> (Arc<Fake>, [Sessions; 2], String, Timestamp) {
+        let (fake, anna) = (Fake::new(), user("anna", None));
+        fake.put(anna.clone());
+        let nodes = [(); 2].map(|()| Sessions::new(fake.clone()));
+        let start = posthouse_cluster::Environment::real().clock.now();
+        let token = nodes[0].create(&grant(anna.id), seat, start).await.unwrap();
+        (fake, nodes, token, start)
+    }
+
+    #[tokio::test]
+    async fn a_session_that_nobody_uses_ends_on_all_nodes_however_often_it_is_asked_for() {
+        let (fake, [here, there], token, start) = begun(SEAT).await;
+        let at = |seconds| start.after(Duration::from_secs(seconds));
+        let holds =
+            |node: &Sessions, seconds| node.holding(&token, SEAT.address, at(seconds)).is_some();
+        assert!(holds(&here, 3_000), "there is no idle time yet");
+        fake.set(key::WEB_IDLE, 600);
+        here.used(&token, SEAT.address, at(59)).await;
+        assert!(fake.ephemerals(USED).is_empty(), "not each use is written");
+        assert!(holds(&there, 659) && !holds(&there, 660));
+        here.used(&token, SEAT.address, at(500)).await;
+        assert!(holds(&there, 1_100) && holds(&there, 1_159) && !holds(&there, 1_160));
+        there.used(&token, SEAT.address, at(1_160)).await;
+        assert!(!holds(&there, 1_161), "what is over stays so");
+        fake.set_down(true);
+        here.used(&token, SEAT.address, at(1_000)).await;
+        assert!(holds(&here, 1_500), "without a majority it is known where it was used");
+    }
+
+    #[tokio::test]
+    async fn a_public_computer_and_a_domain_shorten_sessions() {
+        let (fake, [node, _], token, start) =
+            begun(Seat { computer: Computer::Public, ..SEAT }).await;
+        let holds = |seconds| {
+            node.holding(&token, SEAT.address, start.after(Duration::from_secs(seconds))).is_some()
+        };
+        assert!(holds(900) && !holds(990));
+        let domain = Some(fake.accounts.lock()[0].domain);
+        for (session_seconds, idle_seconds, last) in
+            [(Some(400), None, 399), (None, Some(100), 109), (Some(9_999), Some(9_999), 989)]
+        {
+            let own = Appearance { session_seconds, idle_seconds, ..Appearance::default() };
+            fake.change(Actor::System("test".to_owned()), own.set(domain)).await.unwrap();
+            assert!(holds(last) && !holds(last + 1), "{own:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_session_can_be_tied_to_its_network() {
+        for (first, near, far) in [
+            ("192.0.2.7", "::ffff:192.0.2.200", "192.0.3.7"),
+            ("2001:db8:0:100::1", "2001:db8:0:1ff::2", "2001:db8:0:200::1"),
+        ] {
+            let [first, near, far] = [first, near, far].map(|text| text.parse::<IpAddr>().unwrap());
+            let (fake, [_, node], token, start) = begun(first.into()).await;
+            assert!(node.holding(&token, far, start).is_some());
+            fake.set(key::WEB_SAME_NETWORK, 1);
+            assert!(node.holding(&token, far, start).is_none());
+            assert!(node.holding(&token, near, start).is_some());
+        }
+    }
+
+    #[test]
+    fn releases_read_each_other_s_sessions() {
+        let grant = grant(user("anna", None).id);
+        let old: Session = serde_json::from_slice(&serde_json::to_vec(&grant).unwrap()).unwrap();
+        assert_eq!((&old.grant, old.seat, old.begun), (&grant, None, None));
+        let new = Session { seat: Some(SEAT), begun: Some(Timestamp(1)), ..old };
+        let read: Grant = serde_json::from_slice(&serde_json::to_vec(&new).unwrap()).unwrap();
+        assert_eq!(read, grant);
     }
 
     #[test]

@@ -113,10 +113,10 @@ async fn a_changed_password_goes_on_where_it_was_changed_only() {
     fake.put(user("anna", Some(auth.hash_password("correct horse").await)));
     let web = origin(Service::Http, true);
     let identity = auth.password("anna", "correct horse", &web).await.unwrap();
-    let old = auth.create_session(&identity).await.unwrap();
+    let old = auth.create_session(&identity, web.address.into()).await.unwrap();
     let renewed = auth.renew_password("anna", "correct horse", "battery staple", None, &web).await;
     let identity = renewed.unwrap();
-    let new = auth.create_session(&identity).await.unwrap();
+    let new = auth.create_session(&identity, web.address.into()).await.unwrap();
     assert!(auth.session(&old, web.address).is_none());
     assert!(auth.session(&new, web.address).is_some());
     assert!(auth.password("anna", "battery staple", &web).await.is_ok());

@@ -285,7 +285,7 @@ async fn a_web_session_ends_with_the_account_and_on_every_node() {
     let (fake, auth, _folder) = with_ada().await;
     let (other_node, _other) = authenticator(fake.clone()).await;
     let identity = sign_on(&auth, "ada", "correct horse").await.unwrap();
-    let token = auth.create_session(&identity).await.unwrap();
+    let token = auth.create_session(&identity, HERE.into()).await.unwrap();
     assert!(token.len() >= 43);
     assert!(fake.ephemerals.lock().keys().all(|(_, key)| key != token.as_bytes()));
     assert_eq!(other_node.session(&token, HERE).unwrap().account.name, "ada");
@@ -302,7 +302,7 @@ async fn a_web_session_ends_with_the_account_and_on_every_node() {
 async fn a_web_session_ends_with_the_password_that_it_began_with() {
     let (fake, auth, _folder) = with_ada().await;
     let identity = sign_on(&auth, "ada", "correct horse").await.unwrap();
-    let token = auth.create_session(&identity).await.unwrap();
+    let token = auth.create_session(&identity, HERE.into()).await.unwrap();
     edit(&fake, |a| a.display_name = "Countess".to_owned());
     assert!(auth.session(&token, HERE).is_some());
     let new = auth.hash_password("correct horse").await;

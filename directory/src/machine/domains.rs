@@ -116,6 +116,7 @@ impl Step<'_> {
         self.db.execute("delete from domain_name where domain = ?", [id.0.as_bytes()])?;
         self.db.execute("delete from domain where id = ?", [id.0.as_bytes()])?;
         self.unlearn(id)?;
+        self.drop_documents(|space| space == crate::Space::Appearance, id.0.as_bytes())?;
         self.effect.domains = true;
         self.say(format!("removed domain {}", domain.name));
         Ok(())

@@ -417,6 +417,34 @@ fn documents_last_until_they_or_what_they_are_about_are_removed() {
 }
 
 #[test]
+fn a_domain_s_appearance_falls_back_on_the_general_one_and_goes_with_it() {
+    use crate::{Allow, Appearance};
+    let mut lab = Lab::new();
+    lab.ok(Change::PutDomain(domain(OTHER, "other.test", &[])));
+    let allow = |rules, offline| Allow { rules, offline, ..Allow::default() };
+    let general = Appearance {
+        name: Some("All".into()),
+        notice: Some("Welcome".into()),
+        hosts: vec!["mail.example.test".into()],
+        allow: allow(Some(false), Some(false)),
+        ..Appearance::default()
+    };
+    let own = Appearance {
+        name: Some("Other".into()),
+        allow: allow(Some(true), None),
+        ..Appearance::default()
+    };
+    lab.ok(general.set(None));
+    lab.ok(own.set(Some(OTHER)));
+    lab.ok(Appearance::set_logo(Some(OTHER), Some("picture")));
+    let both = Appearance::of(OTHER, |key| lab.live.index.read().document(Space::Appearance, key));
+    let notice = general.notice.clone();
+    assert_eq!(both, Appearance { notice, allow: allow(Some(true), Some(false)), ..own });
+    lab.ok(Change::RemoveDomain(OTHER));
+    assert_eq!(lab.live.index.read().documents(Space::Appearance, &[]).len(), 1);
+}
+
+#[test]
 fn what_an_account_is_cannot_change_and_removed_members_leave_groups() {
     let mut lab = Lab::new();
     lab.put(user(10, "anna", &[]));

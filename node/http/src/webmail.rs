@@ -43,7 +43,7 @@ async fn identify(
         return problem.into_response();
     }
     let identity: Option<Identity> = match basic {
-        Some(token) => programs::sign_on(&context, peer.origin_for(Service::Http), &token).await,
+        Some(token) => programs::sign_on(&context, peer.origin_for(Service::Jmap), &token).await,
         None => {
             access::session_token(sent).and_then(|one| context.auth.session(one, peer.address()))
         }

@@ -23,7 +23,7 @@ async fn session(node: &TestNode, name: &str) -> Client {
     let origin = posthouse_auth::Origin::new(posthouse_auth::Service::Http, address)
         .under_tls(posthouse_auth::TlsFacts::default());
     let identity = node.context.auth.password(name, PASSWORD, &origin).await.unwrap();
-    let token = node.context.auth.create_session(&identity).await.unwrap();
+    let token = node.context.auth.create_session(&identity, address.into()).await.unwrap();
     Client { cookie: Some(format!("__Host-posthouse={token}")), ..node.client() }
 }
 

@@ -54,7 +54,7 @@ pub(crate) enum AppPasswordCommand {
         user: String,
         /// What to call it.
         name: String,
-        /// Only for this service: imap, pop3, smtp, ldap, dav, http (which must be named). May be given several times.
+        /// Only for this service: imap, pop3, smtp, ldap, dav, jmap, http (which must be named). May be given several times.
         #[arg(long = "service")]
         services: Vec<String>,
     },
@@ -98,7 +98,7 @@ pub(crate) enum AccessCommand {
     Add {
         /// What to call it.
         name: String,
-        /// imap, pop3, smtp, ldap, dav, http; all if left out. May be given several times.
+        /// imap, pop3, smtp, ldap, dav, jmap, http; all if left out. May be given several times.
         #[arg(long = "service")]
         services: Vec<String>,
         /// Only for members of this group.

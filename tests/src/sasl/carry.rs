@@ -43,13 +43,15 @@ pub fn sign_on(
         Service::Pop3 => "pop3s",
         Service::Submission => "submissions",
         Service::Ldap => "ldaps",
-        Service::Http | Service::Dav => "https",
+        Service::Http | Service::Dav | Service::Jmap => "https",
     };
     let mut channel = Channel::open(node.port(port), tls)?;
     let mut client = make(&channel)?;
     let outcome = match service {
         Service::Ldap => by_ldap(&mut channel, mechanism, &mut *client),
-        Service::Http | Service::Dav => by_http(&mut channel, mechanism, &mut *client),
+        Service::Http | Service::Dav | Service::Jmap => {
+            by_http(&mut channel, mechanism, &mut *client)
+        }
         _ => by_lines(&mut channel, service, mechanism, &mut *client),
     };
     Ok(outcome?.map(|()| channel))

@@ -64,7 +64,7 @@ async fn a_session_ends_as_soon_as_its_account_is_not_what_it_was() {
         let (fake, auth, _folder, anna) = anna().await;
         let from = origin(Service::Imap, true);
         let identity = auth.password("anna", "correct horse", &from).await.unwrap();
-        let token = auth.create_session(&identity).await.unwrap();
+        let token = auth.create_session(&identity, from.address.into()).await.unwrap();
         let standing = auth.watch(&identity, &from);
         assert_eq!(standing.check(), Ok(()));
         assert!(timeout(Duration::from_millis(50), standing.ended()).await.is_err(), "{what}");
@@ -82,7 +82,7 @@ async fn all_sessions_can_be_ended_at_once_and_new_ones_begun() {
     let (_fake, auth, _folder, anna) = anna().await;
     let from = origin(Service::Imap, true);
     let identity = auth.password("anna", "correct horse", &from).await.unwrap();
-    let token = auth.create_session(&identity).await.unwrap();
+    let token = auth.create_session(&identity, from.address.into()).await.unwrap();
     let standing = auth.watch(&identity, &from);
     auth.sign_out(test(), anna.id).await.unwrap();
     assert_eq!(timeout(SOON, standing.ended()).await, Ok(Ended::SignedOut));

@@ -24,7 +24,7 @@ pub(crate) struct AppPasswordView {
     id: Uuid,
     /// What it is called.
     name: String,
-    /// What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `http`; empty: all but `http`.
+    /// What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all but `http`.
     services: Vec<String>,
     /// When it was made, in milliseconds since the Unix epoch.
     created: u64,
@@ -52,7 +52,7 @@ pub(crate) struct CredentialsView {
 pub(crate) struct AppPasswordInput {
     /// What to call it, such as the device.
     name: String,
-    /// What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `http`; empty: all but `http`.
+    /// What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all but `http`.
     #[serde(default)]
     services: Vec<String>,
 }
@@ -62,7 +62,7 @@ pub(crate) struct AppPasswordInput {
 pub(crate) struct OwnAppPasswordInput {
     /// What to call it, such as the device.
     name: String,
-    /// What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `http`; empty: all but `http`.
+    /// What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all but `http`.
     #[serde(default)]
     services: Vec<String>,
     /// Password of the account.
@@ -238,7 +238,8 @@ pub(crate) async fn confirm_totp(
             let cookie = match here {
                 Some(identity) => {
                     let identity = context.auth.go_on(identity);
-                    session::next_session(&context, &identity, "it is on").await.ok()
+                    let seat = session::seat(&context, &peer, &headers);
+                    session::next_session(&context, &identity, seat, "it is on").await.ok()
                 }
                 None => None,
             };
@@ -389,7 +390,7 @@ pub(crate) async fn unlock(
 pub(crate) struct AccessRuleInput {
     /// What it is called.
     name: String,
-    /// `imap`, `pop3`, `smtp`, `ldap`, `dav`, `http`; empty: all.
+    /// `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all.
     #[serde(default)]
     services: Vec<String>,
     /// Members of this group; everybody if missing.

@@ -82,7 +82,8 @@ pub(crate) async fn negotiate(
             Ok(response)
         }
         Step::Done { identity, last } => {
-            let mut response = start_session(&context, &peer, &headers, identity).await?;
+            let mut response =
+                start_session(&context, peer.address().into(), &headers, identity).await?;
             if let Some(last) = last {
                 add(&mut response, scheme, Some(&last));
             }

@@ -8,7 +8,7 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use posthouse_auth::{Identity, Reason, Unchanged};
+use posthouse_auth::{Computer, Identity, Reason, Seat, Unchanged};
 use posthouse_directory::{Account, Change, ChangeError, Origin, Rights};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -35,6 +35,9 @@ pub(crate) struct SignOn {
     #[serde(default)]
     #[schema(format = Password)]
     new_password: String,
+    /// Whether others use this computer: then the session ends with the browser, and after a quarter of an hour without a key or a
+    /// click. With `false` it outlasts the browser; without a word it ends with it.
+    public: Option<bool>,
 }
 
 /// Who is signed on.
@@ -93,7 +96,7 @@ pub(crate) async fn sign_on(
     headers: HeaderMap,
     Input(form): Input<SignOn>,
 ) -> Result<Response, Problem> {
-    let SignOn { name, password, code, new_password } = &form;
+    let SignOn { name, password, code, new_password, public } = &form;
     let (auth, origin) = (&context.auth, peer.origin());
     let identity = if new_password.is_empty() {
         let proven = auth.web_password(name, password, Some(code), &origin).await;
@@ -106,7 +109,12 @@ pub(crate) async fn sign_on(
         renewed.map_err(|unchanged| not_changed(unchanged, ("password", "new_password")))
     };
     let identity = identity?;
-    start_session(&context, &peer, &headers, identity).await
+    let computer = match public {
+        Some(true) => Computer::Public,
+        Some(false) => Computer::Own,
+        None => Computer::Unknown,
+    };
+    start_session(&context, Seat { address: peer.address(), computer }, &headers, identity).await
 }
 
 /// The password is right, and good for nothing but for changing it.
@@ -162,20 +170,20 @@ pub(crate) fn refused(reason: &Reason) -> Problem {
 /// Always a fresh token; a session that the browser brought along ends (session fixation).
 pub(crate) async fn start_session(
     context: &Context,
-    peer: &Peer,
+    seat: Seat,
     headers: &HeaderMap,
     identity: Identity,
 ) -> Result<Response, Problem> {
     if let Some(old) = access::session_token(headers) {
         context.auth.end_session(old).await;
     }
-    let token = context.auth.create_session(&identity).await.map_err(|reason| refused(&reason))?;
+    let cookie = new_cookie(context, &identity, seat).await.map_err(|reason| refused(&reason))?;
     let caller = Caller::from_identity(identity);
     if caller.rights > Rights::None {
-        let text = format!("signed on as administrator from {}", peer.address());
+        let text = format!("signed on as administrator from {}", seat.address);
         note(context, &caller, text).await?;
     }
-    Ok(([(header::SET_COOKIE, cookie(&token, None))], Json(view(context, &caller))).into_response())
+    Ok(([(header::SET_COOKIE, cookie)], Json(view(context, &caller))).into_response())
 }
 
 /// Writes a sign-on into the audit log. A site without a majority keeps its sign-on: then the node's log has to do.
@@ -193,7 +201,20 @@ async fn note(context: &Context, caller: &Caller, text: String) -> Result<(), Pr
     }
 }
 
-fn cookie(token: &str, max_age: Option<u32>) -> String {
+/// Begins a session.
+async fn new_cookie(context: &Context, identity: &Identity, seat: Seat) -> Result<String, Reason> {
+    let token = context.auth.create_session(identity, seat).await?;
+    let length = context.auth.session_terms(identity.account.domain, seat.computer).length;
+    Ok(cookie(&token, (seat.computer == Computer::Own).then_some(length.as_secs())))
+}
+
+/// Where the session of a request is, for the one that takes its place.
+pub(crate) fn seat(context: &Context, peer: &Peer, headers: &HeaderMap) -> Seat {
+    let computer = access::session_token(headers).map(|one| context.auth.session_computer(one));
+    Seat { address: peer.address(), computer: computer.unwrap_or_default() }
+}
+
+fn cookie(token: &str, max_age: Option<u64>) -> String {
     let age = max_age.map(|age| format!("; Max-Age={age}")).unwrap_or_default();
     format!("{}={token}; Path=/; Secure; HttpOnly; SameSite=Strict{age}", access::COOKIE)
 }
@@ -292,6 +313,7 @@ pub(crate) async fn change_own_password(
     State(context): State<Arc<Context>>,
     caller: Caller,
     peer: Peer,
+    headers: HeaderMap,
     Input(form): Input<OwnPassword>,
 ) -> Result<Response, Problem> {
     let account = caller.account.as_deref().ok_or_else(|| Problem::not_found("account"))?;
@@ -306,7 +328,13 @@ pub(crate) async fn change_own_password(
     let OwnPassword { old, new, code } = &form;
     let renewed = context.auth.renew_password(&name, old, new, Some(code), &peer.origin()).await;
     let identity = renewed.map_err(|unchanged| not_changed(unchanged, ("old", "new")))?;
-    let cookie = next_session(&context, &identity, "the password was changed").await?;
+    let cookie = next_session(
+        &context,
+        &identity,
+        seat(&context, &peer, &headers),
+        "the password was changed",
+    )
+    .await?;
     Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie)]).into_response())
 }
 
@@ -314,10 +342,11 @@ pub(crate) async fn change_own_password(
 pub(super) async fn next_session(
     context: &Context,
     identity: &Identity,
+    seat: Seat,
     done: &str,
 ) -> Result<String, Problem> {
-    match context.auth.create_session(identity).await {
-        Ok(token) => Ok(cookie(&token, None)),
+    match new_cookie(context, identity, seat).await {
+        Ok(cookie) => Ok(cookie),
         Err(_) => {
             let text = format!("{done}, but this browser could not be signed on again");
             let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text);

@@ -61,7 +61,7 @@ pub(crate) struct UserView {
     expires: Option<u64>,
     /// Last sign-on to any service, up to an hour late, in milliseconds since the Unix epoch; missing if none is known.
     last_sign_on: Option<u64>,
-    /// To what: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `http`.
+    /// To what: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
     last_service: Option<&'static str>,
     /// Own rights.
     rights: RightsName,
