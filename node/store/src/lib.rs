@@ -9,6 +9,7 @@ mod api;
 mod arrange;
 mod bodylog;
 mod command;
+mod emails;
 mod flags;
 #[doc(hidden)]
 pub mod fuzz;
@@ -39,6 +40,7 @@ mod tests;
 pub use api::*;
 pub use arrange::*;
 pub use command::proposed_at;
+pub use emails::*;
 pub use journal::Deed;
 pub use moves::*;
 pub use objects::*;

@@ -3,6 +3,7 @@
 mod answers;
 mod bodies;
 mod deliveries;
+mod emails;
 mod folders;
 pub(crate) mod fuzz;
 mod heir;
@@ -14,6 +15,9 @@ mod objects;
 mod spool;
 mod sweep;
 
+pub(crate) use emails::has_old_uploads;
+#[cfg(test)]
+pub(crate) use emails::{MAX_EVENTS, TOLD};
 #[cfg(test)]
 pub(crate) use heir::PORTION as HANDED_OVER;
 pub(crate) use moving::{absent, export::export};
@@ -47,7 +51,7 @@ use crate::{
 };
 
 /// Statements kept prepared.
-const STATEMENTS: usize = 128;
+const STATEMENTS: usize = 192;
 /// Name of the database in the store's folder and in snapshots.
 pub(crate) const DATABASE: &str = "store.db";
 
@@ -66,6 +70,8 @@ pub(super) struct Step<'a> {
     db: &'a Connection,
     at: Timestamp,
     events: &'a mut Vec<Event>,
+    /// It is a step of a move: nothing happens to emails, they only are elsewhere.
+    is_copying: bool,
 }
 
 impl StoreMachine {
@@ -178,7 +184,8 @@ fn answer(
     }
     let staged = command.bodies.iter().filter(|body| body.inline.is_none());
     named.extend(staged.map(|body| (body.hash, body.size)));
-    let mut step = Step { db, at: command.call.at, events };
+    let is_copying = matches!(command.call.request, Request::Moving(_));
+    let mut step = Step { db, at: command.call.at, events, is_copying };
     let owner = answers::owner(&command.call.request);
     let response = settle(step.run(command.call.request, command.bodies))?;
     let encoded = encode(&response)?;
@@ -245,6 +252,7 @@ impl Step<'_> {
             SpoolRetry { id } => self.spool_retry(id),
             SpoolRemove { id } => self.spool_remove(id),
             ChangeObjects { mailbox, change } => self.change_objects(mailbox, change, &bodies),
+            ChangeEmails { mailbox, change } => self.change_emails(mailbox, change, &bodies),
             Moving(step) => self.move_step(step, &bodies),
             Folders { .. }
             | Folder { .. }
@@ -261,6 +269,7 @@ impl Step<'_> {
             | Marks { .. }
             | Sort { .. }
             | Thread { .. }
+            | Request::Emails { .. }
             | ObjectFolders { .. }
             | Objects { .. }
             | ObjectChanges { .. } => {

@@ -9,11 +9,12 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    BodyHash, DeliveryId, Flags, Folder, FolderId, MailboxId, Message, ModSeq, ObjectRow, Property,
-    Quota, RequestId, Uid, UidSet, Usage,
+    BodyHash, Cursor, DeliveryId, EmailEvent, EmailsState, Flags, Folder, FolderId, MailboxId,
+    Message, ModSeq, MovedEmail, ObjectRow, Property, Quota, RequestId, Uid, UidSet, Usage,
 };
 
 mod drive;
+mod emails;
 mod ledger;
 mod link;
 mod progress;
@@ -206,6 +207,28 @@ pub enum Portion {
         /// All of it.
         properties: Vec<Property>,
     },
+
+    // --- level 11 ---
+    /// Emails of a folder, new ones or those that came from another. Their items came before.
+    Emails {
+        /// Where.
+        folder: FolderId,
+        /// The emails.
+        emails: Vec<MovedEmail>,
+    },
+    /// What became of emails.
+    EmailEvents(Vec<EmailEvent>),
+    /// What is true of all emails; without uploads.
+    EmailsState(EmailsState),
+    /// An upload.
+    Upload {
+        /// Its name.
+        body: BodyHash,
+        /// When it came.
+        at: Timestamp,
+        /// Its bytes.
+        message: Message,
+    },
 }
 
 /// A place in the order of (modseq, uid).
@@ -343,6 +366,31 @@ pub enum Export {
         /// Which.
         folder: FolderId,
     },
+
+    // --- level 11 ---
+    /// A portion of the emails of a folder → [`Exported::Emails`].
+    Emails {
+        /// Whose.
+        mailbox: MailboxId,
+        /// Where.
+        folder: FolderId,
+        /// Only those behind this place.
+        after: Position,
+        /// Only those that were there at this modseq.
+        upto: ModSeq,
+    },
+    /// A portion of what became of emails → [`Exported::EmailEvents`].
+    EmailEvents {
+        /// Whose.
+        mailbox: MailboxId,
+        /// Only what is behind this place.
+        after: Cursor,
+    },
+    /// What is true of all emails → [`Exported::EmailsState`].
+    EmailsState {
+        /// Whose.
+        mailbox: MailboxId,
+    },
 }
 
 /// Answers to [`Export`].
@@ -389,6 +437,12 @@ pub enum Exported {
     Objects(Vec<ObjectRow>),
     /// Level 10. All that is said of a folder.
     Properties(Vec<Property>),
+    /// Level 11. Emails in order of (modseq, uid).
+    Emails(Vec<MovedEmail>),
+    /// Level 11. Events in order.
+    EmailEvents(Vec<EmailEvent>),
+    /// Level 11. What is true of all emails.
+    EmailsState(EmailsState),
 }
 
 /// State of a mailbox that leaves a store, or left it.

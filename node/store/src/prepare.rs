@@ -7,9 +7,10 @@ use bytes::Bytes;
 use posthouse_cluster::Group;
 
 use crate::{
-    BodyHash, Call, Message, MoveStep, ObjectChange, Portion, Refusal, Request, Store, Structure,
+    BodyHash, Call, EmailChange, Message, MoveStep, ObjectChange, Portion, Refusal, Request, Store,
+    Structure,
     command::{Command, NewBody},
-    structures,
+    read, structures,
 };
 
 /// Bytes of bodies that travel inside one command.
@@ -40,10 +41,19 @@ impl From<Refusal> for PrepareError {
 /// Takes time in proportion to the length of the messages.
 pub(crate) fn prepare(mut call: Call) -> Result<Prepared, PrepareError> {
     let mut messages = take_messages(&mut call.request);
-    if matches!(call.request, Request::Append { .. }) {
+    if matches!(
+        call.request,
+        Request::Append { .. } | Request::ChangeEmails { change: EmailChange::Create { .. }, .. }
+    ) {
         messages = messages.into_iter().map(|new| Message(binary::encoded(new.0))).collect();
     }
     check(&messages)?;
+    if let Request::ChangeEmails { change: EmailChange::Create { gist, .. }, .. } =
+        &mut call.request
+        && let Some(message) = messages.first()
+    {
+        *gist = read::emails::gist::of(&message.0);
+    }
     let mut room = MAX_INLINE;
     let mut staged = Vec::new();
     let mut bodies = Vec::with_capacity(messages.len());
@@ -85,9 +95,14 @@ fn take_messages(request: &mut Request) -> Vec<Message> {
             let mail = mail.iter_mut().map(|outgoing| take(&mut outgoing.message));
             object.into_iter().chain(mail).collect()
         }
+        Request::ChangeEmails { change: EmailChange::Create { new, .. }, .. } => {
+            vec![take(&mut new.message)]
+        }
+        Request::ChangeEmails { change: EmailChange::Upload(bytes), .. } => vec![take(bytes)],
         Request::Moving(MoveStep::Import { parts, .. }) => {
             let messages = |part: &mut Portion| match part {
                 Portion::Items { messages, .. } => std::mem::take(messages),
+                Portion::Upload { message, .. } => vec![take(message)],
                 _ => Vec::new(),
             };
             parts.iter_mut().flat_map(messages).collect()

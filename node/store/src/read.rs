@@ -1,6 +1,7 @@
 //! Reading requests, each on one state of the database.
 
 mod cache;
+pub(crate) mod emails;
 mod fold;
 mod keywords;
 mod marks;
@@ -19,8 +20,8 @@ use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::{Connection, OptionalExtension, Row, params};
 
 use crate::{
-    BodyHash, DeliveryId, FolderId, Item, MailboxId, ModSeq, Parts, Refusal, Request, Response,
-    SpoolEntry, SpoolId, UidSet,
+    BodyHash, DeliveryId, Folder, FolderId, Item, MailboxId, ModSeq, Parts, Refusal, Request,
+    Response, SpoolEntry, SpoolId, UidSet,
     machine::absent,
     outcome::Stop,
     rows::{FolderRow, ItemRow, MailboxRow, cached, signed, unsigned},
@@ -46,6 +47,7 @@ pub(crate) struct Memory {
     pub(crate) uids: UidCache,
     pub(crate) marks: Marks,
     pub(crate) texts: Texts,
+    pub(crate) lists: emails::Lists,
 }
 
 /// A body as the database knows it.
@@ -78,6 +80,12 @@ pub(crate) fn folders(db: &Connection, id: MailboxId) -> Result<Response, Stop> 
     let rows = FolderRow::all(db, &mailbox(db, id)?)?;
     let folders = rows.into_iter().map(|row| row.folder);
     Ok(Response::Folders(folders.filter(|folder| folder.purpose.is_mail()).collect()))
+}
+
+/// The folders of mail that are there, sorted by name.
+pub(crate) fn mail_folders(db: &Connection, mailbox: &MailboxRow) -> Result<Vec<Folder>, Stop> {
+    let folders = FolderRow::all(db, mailbox)?.into_iter().map(|row| row.folder);
+    Ok(folders.filter(|folder| folder.purpose.is_mail() && folder.is_there()).collect())
 }
 
 pub(crate) fn folder_named(db: &Connection, id: MailboxId, name: &str) -> Result<Response, Stop> {

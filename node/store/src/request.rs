@@ -4,9 +4,10 @@ use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    BodyHash, DeliveryId, Envelope, Export, FlagChange, Flags, FolderId, FolderUse, LocalRecipient,
-    MailboxId, Message, ModSeq, MoveStep, ObjectChange, Parts, Placed, Query, Quota,
-    RelayRecipient, RequestId, SortKey, SpoolId, SpoolOutcome, Threading, UidSet, Which,
+    Among, BodyHash, DeliveryId, EmailChange, EmailQuestion, Envelope, Export, FlagChange, Flags,
+    FolderId, FolderUse, LocalRecipient, MailboxId, Message, ModSeq, MoveStep, ObjectChange, Parts,
+    Placed, Query, Quota, RelayRecipient, RequestId, SortKey, SpoolId, SpoolOutcome, Threading,
+    UidSet, Which,
 };
 
 /// A changing or reading request with what makes it repeatable and deterministic.
@@ -433,6 +434,24 @@ pub enum Request {
         /// How.
         change: ObjectChange,
     },
+
+    // --- level 11: not asked for while [`crate::Stores::level`] is below [`Request::EMAILS_LEVEL`] ---
+    /// Asks about emails → [`Response::Emails`]. Reads, after the leader has given ids to items that have none.
+    Emails {
+        /// Whose.
+        mailbox: MailboxId,
+        /// Nothing of other folders shows.
+        among: Among,
+        /// What.
+        question: EmailQuestion,
+    },
+    /// Changes emails → [`Response::Emails`].
+    ChangeEmails {
+        /// Whose.
+        mailbox: MailboxId,
+        /// How.
+        change: EmailChange,
+    },
 }
 
 /// What [`Request::ChangeFolder`] does.
@@ -492,6 +511,8 @@ impl Request {
             | Self::Keywords { mailbox, .. }
             | Self::ChangeFolder { mailbox, .. }
             | Self::CopyWithin { mailbox, .. }
+            | Self::Emails { mailbox, .. }
+            | Self::ChangeEmails { mailbox, .. }
             | Self::ObjectFolders { mailbox, .. }
             | Self::Objects { mailbox, .. }
             | Self::ObjectChanges { mailbox, .. }
@@ -533,6 +554,8 @@ impl Request {
     pub const PLACES_LEVEL: u32 = 9;
     /// Level of the cluster from which on there are events, tasks, notes and contacts.
     pub const OBJECTS_LEVEL: u32 = 10;
+    /// Level of the cluster from which on there are emails, threads and uploads.
+    pub const EMAILS_LEVEL: u32 = 11;
     /// Most objects in one [`Response::Objects`], and about as many in one [`Response::ObjectChanges`].
     pub const MAX_OBJECTS: usize = 5000;
     /// Bytes of objects in one [`Response::Objects`]; a larger one comes alone.

@@ -7,8 +7,8 @@ use posthouse_cluster::GroupId;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Departure, Exported, Folder, FolderId, Item, MailboxId, MarkedItem, ModSeq, Object,
-    ObjectFolder, ObjectId, Quota, SpoolEntry, SpoolId, Uid, UidSet, Usage,
+    AsOf, Departure, EmailAnswer, Exported, Folder, FolderId, Item, MailboxId, MarkedItem, ModSeq,
+    Object, ObjectFolder, ObjectId, Quota, SpoolEntry, SpoolId, Uid, UidSet, Usage,
 };
 
 /// Answers, named by the requests.
@@ -152,6 +152,8 @@ pub enum Response {
         /// There was none of that name.
         is_new: bool,
     },
+    /// Level 11. About emails.
+    Emails(Box<AsOf<EmailAnswer>>),
 }
 
 /// Why a request was not done.

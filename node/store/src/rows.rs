@@ -1,5 +1,6 @@
 //! Rows of the database as values, shared by the state machine and the readers.
 
+pub(crate) mod email;
 pub(crate) mod object;
 
 use posthouse_cluster::{MachineError, Timestamp};

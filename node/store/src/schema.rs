@@ -10,6 +10,7 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
     Migration::Changes(STEP_3),
     Migration::Adds(STEP_4),
     Migration::Adds(STEP_5),
+    Migration::Adds(STEP_6),
 ];
 
 const STEP_1: &str = "
@@ -216,4 +217,94 @@ CREATE TABLE properties (
     value       TEXT NOT NULL,
     PRIMARY KEY (folder, viewer, name)
 ) WITHOUT ROWID;
+";
+
+/// Emails, threads and uploads. Empty until all replicas know them.
+const STEP_6: &str = "
+CREATE TABLE email_mailboxes (
+    mailbox         INTEGER PRIMARY KEY,
+    next_id         INTEGER NOT NULL,
+    state           INTEGER NOT NULL,
+    horizon         INTEGER NOT NULL,
+    folders_state   INTEGER NOT NULL,
+    folders_horizon INTEGER NOT NULL,
+    logged          INTEGER NOT NULL
+);
+
+CREATE TABLE email_folders (
+    mailbox         INTEGER NOT NULL,
+    folder          INTEGER NOT NULL,
+    label           TEXT NOT NULL DEFAULT '',
+    born            INTEGER NOT NULL,
+    named           INTEGER NOT NULL DEFAULT 0,
+    counted         INTEGER NOT NULL,
+    gone            INTEGER NOT NULL DEFAULT 0,
+    emails          INTEGER NOT NULL DEFAULT 0,
+    unread          INTEGER NOT NULL DEFAULT 0,
+    threads         INTEGER NOT NULL DEFAULT 0,
+    unread_threads  INTEGER NOT NULL DEFAULT 0,
+    numbered        INTEGER NOT NULL DEFAULT 0,
+    low             INTEGER NOT NULL DEFAULT 1,
+    high            INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (mailbox, folder)
+) WITHOUT ROWID;
+
+CREATE TABLE emails (
+    mailbox     INTEGER NOT NULL,
+    id          INTEGER NOT NULL,
+    thread      INTEGER NOT NULL,
+    folder      INTEGER NOT NULL,
+    uid         INTEGER NOT NULL,
+    -- since when it is this item
+    modseq      INTEGER NOT NULL,
+    attachment  INTEGER NOT NULL,
+    -- the rest as the item has it
+    flags       INTEGER NOT NULL,
+    size        INTEGER NOT NULL,
+    received    INTEGER NOT NULL,
+    sent        INTEGER,
+    body        INTEGER NOT NULL,
+    keywords    TEXT,
+    PRIMARY KEY (mailbox, id)
+) WITHOUT ROWID;
+CREATE UNIQUE INDEX emails_by_uid ON emails (folder, uid);
+CREATE INDEX emails_by_time ON emails (folder, received, id, thread, flags);
+CREATE INDEX emails_by_thread ON emails (mailbox, thread, folder, flags);
+CREATE INDEX emails_by_body ON emails (mailbox, body);
+CREATE INDEX emails_by_modseq ON emails (folder, modseq, uid);
+
+CREATE TABLE email_gists (
+    mailbox     INTEGER NOT NULL,
+    id          INTEGER NOT NULL,
+    bytes       BLOB NOT NULL,
+    PRIMARY KEY (mailbox, id)
+) WITHOUT ROWID;
+
+CREATE TABLE email_links (
+    mailbox     INTEGER NOT NULL,
+    link        INTEGER NOT NULL,
+    id          INTEGER NOT NULL,
+    thread      INTEGER NOT NULL,
+    PRIMARY KEY (mailbox, link, id)
+) WITHOUT ROWID;
+
+-- from which folder an email came and to which it went; 0: none
+CREATE TABLE email_events (
+    mailbox     INTEGER NOT NULL,
+    modseq      INTEGER NOT NULL,
+    id          INTEGER NOT NULL,
+    thread      INTEGER NOT NULL,
+    came        INTEGER NOT NULL,
+    went        INTEGER NOT NULL,
+    at          INTEGER NOT NULL,
+    PRIMARY KEY (mailbox, modseq, id)
+) WITHOUT ROWID;
+
+CREATE TABLE uploads (
+    mailbox     INTEGER NOT NULL,
+    body        INTEGER NOT NULL,
+    at          INTEGER NOT NULL,
+    PRIMARY KEY (mailbox, body)
+) WITHOUT ROWID;
+CREATE INDEX uploads_by_time ON uploads (at);
 ";

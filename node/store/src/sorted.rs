@@ -1,7 +1,9 @@
 //! What people say about their mail by sorting it, whichever protocol they do it with: what comes into the folder for spam, what comes out
 //! of it, and what gets a keyword that says so. Deliveries, imports and moves of mailboxes say nothing.
 
-use crate::{FlagChange, FolderId, MailboxId, Request, Response, Uid};
+use crate::{
+    Edit, EmailAnswer, EmailChange, FlagChange, FolderId, MailboxId, Request, Response, Uid,
+};
 
 /// Messages that somebody has sorted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,6 +61,44 @@ impl Sorted {
             }
             _ => None,
         }
+    }
+
+    /// What the keywords of each edit of emails say.
+    pub(crate) fn verdicts(request: &Request) -> Option<(MailboxId, Vec<Option<bool>>)> {
+        let Request::ChangeEmails { mailbox, change: EmailChange::Edit { edits, .. } } = request
+        else {
+            return None;
+        };
+        let of = |edit: &Edit| {
+            let Edit::Update { flags, .. } = edit else { return None };
+            let added = flags.iter().filter(|(change, _)| *change != FlagChange::Remove);
+            added.flat_map(|(_, flags)| &flags.keywords).find_map(|keyword| verdict(keyword))
+        };
+        Some((*mailbox, edits.iter().map(|(_, edit)| of(edit)).collect()))
+    }
+
+    /// What those edits have sorted.
+    pub(crate) fn of_edits(
+        (mailbox, verdicts): (MailboxId, Vec<Option<bool>>),
+        answer: &Response,
+    ) -> Vec<Self> {
+        let Response::Emails(answer) = answer else { return Vec::new() };
+        let EmailAnswer::Edited(edited) = &answer.value else { return Vec::new() };
+        let mut all: Vec<Self> = Vec::new();
+        for (outcome, verdict) in edited.outcomes.iter().zip(verdicts) {
+            let Ok(Some(now)) = outcome else { continue };
+            let target = edited.targets.iter().find(|(id, _)| *id == now.folder && *id != now.from);
+            let moved = target.map(|(_, to)| Way::Moved { from: now.from, to: to.clone() });
+            let marked = verdict.filter(|_| now.flagged);
+            let marked = marked.map(|is_spam| Way::Marked { folder: now.folder, is_spam });
+            for way in moved.into_iter().chain(marked) {
+                match all.iter_mut().find(|known| known.way == way) {
+                    Some(known) => known.uids.push(now.uid),
+                    None => all.push(Self { mailbox, way, uids: vec![now.uid] }),
+                }
+            }
+        }
+        all
     }
 
     /// The same with the messages that an answer names.

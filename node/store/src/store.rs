@@ -1,5 +1,6 @@
 //! The handle that protocols use.
 
+mod emails;
 mod fetch;
 mod maintain;
 mod objects;
@@ -25,8 +26,8 @@ use posthouse_cluster::{
 use tokio::sync::{Notify, Semaphore, broadcast};
 
 use crate::{
-    Call, Event, FolderChange, MoveStep, ObjectChange, Refusal, Request, RequestId, Response,
-    StoreError,
+    Call, EmailChange, Event, FolderChange, MoveStep, ObjectChange, Refusal, Request, RequestId,
+    Response, StoreError,
     absent::Absent,
     bodylog::{BodyLog, BodyLogError},
     command::decode_answer,
@@ -109,6 +110,7 @@ struct Inner {
     rate: CopyRate,
     memory: Memory,
     renewed: Renewed,
+    numberers: emails::Numberers,
     /// Whose turn it is to read messages for a search: some processors are left for everything else.
     searches: Semaphore,
     env: Environment,
@@ -179,6 +181,7 @@ impl Store {
             rate,
             memory: Memory::default(),
             renewed: Renewed::default(),
+            numberers: emails::Numberers::default(),
             searches,
             env,
             events,
@@ -214,7 +217,12 @@ impl Store {
         if !self.inner.group.leads() {
             self.lead_or_miss().await?;
         }
-        self.read(call.request).await.map_err(Miss::Failed)
+        match call.request {
+            Request::Emails { mailbox, among, question } => {
+                Box::pin(self.emails(mailbox, among, question)).await
+            }
+            request => self.read(request).await.map_err(Miss::Failed),
+        }
     }
 
     /// A leader whose lease has run out, or that was just elected, may read after a majority has said
@@ -334,6 +342,10 @@ impl Store {
                 | Request::DeliverTo { .. }
                 | Request::SpoolUpdate { .. }
                 | Request::ChangeObjects { .. }
+                | Request::ChangeEmails {
+                    change: EmailChange::Create { .. } | EmailChange::Upload(_),
+                    ..
+                }
                 | Request::Moving(MoveStep::Import { .. })
         );
         let prepared = if with_messages {
@@ -392,6 +404,7 @@ impl Request {
                 | Self::Marks { .. }
                 | Self::Sort { .. }
                 | Self::Thread { .. }
+                | Self::Emails { .. }
                 | Self::ObjectFolders { .. }
                 | Self::Objects { .. }
                 | Self::ObjectChanges { .. }

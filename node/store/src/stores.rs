@@ -166,7 +166,13 @@ impl Stores {
     pub async fn call(&self, call: Call) -> Result<Response, StoreError> {
         let by =
             (self.inner.sorted.receiver_count() > 0).then(|| Sorted::by(&call.request)).flatten();
+        let verdicts = Sorted::verdicts(&call.request);
         let answer = self.call_there(call).await;
+        if let (Some(verdicts), Ok(answer)) = (verdicts, &answer) {
+            for sorted in Sorted::of_edits(verdicts, answer) {
+                let _ = self.inner.sorted.send(sorted);
+            }
+        }
         if let (Some(by), Ok(answer)) = (by, &answer)
             && let Some(sorted) = Sorted::of(by, answer)
         {

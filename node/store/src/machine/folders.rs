@@ -8,7 +8,7 @@ use super::{
     row,
 };
 use crate::{
-    Event, FolderChange, FolderId, FolderUse, MailboxId, Refusal, Response, UidSet,
+    Event, FolderChange, FolderId, FolderUse, MailboxId, Refusal, Response, Uid, UidSet,
     rows::{FolderRow, MailboxRow, cached, purpose_number, signed},
 };
 
@@ -218,6 +218,7 @@ impl Step<'_> {
             signed(mailbox.modseq),
             row(&inbox),
         ])?;
+        self.emails_move(&mailbox, &inbox, &target)?;
         let mut emptied = inbox;
         let (from, into) = (&mut emptied.folder, &mut target.folder);
         into.uid_next = from.uid_next;
@@ -267,6 +268,7 @@ impl Step<'_> {
         mailbox.usage.bytes = mailbox.usage.bytes.saturating_sub(bytes);
         mailbox.usage.items = mailbox.usage.items.saturating_sub(items);
         mailbox.modseq += 1;
+        self.log_folder(&mailbox, folder, None)?;
         erase(self, &mailbox, folder)?;
         mailbox.save(self.db)?;
         self.events.push(Event::Folders { mailbox: mailbox.id });
@@ -279,6 +281,7 @@ impl Step<'_> {
         mailbox: &MailboxRow,
         folder: &FolderRow,
     ) -> Result<(), Stop> {
+        self.erase_emails(folder, Uid::MAX)?;
         let mut statement = self.db.prepare_cached("SELECT body FROM items WHERE folder = ?")?;
         let bodies: Vec<i64> =
             statement.query_map([row(folder)], |row| row.get(0))?.collect::<Result<_, _>>()?;

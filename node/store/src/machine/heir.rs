@@ -57,6 +57,7 @@ impl Step<'_> {
         for folder in FolderRow::all(self.db, &source)? {
             self.erase_folder(&source, &folder)?;
         }
+        self.forget_emails(source.row)?;
         cached(self.db, "DELETE FROM mailboxes WHERE id = ?")?.execute([source.row])?;
         self.mailbox_is_gone(&source)?;
         Ok(Response::More(false))

@@ -147,30 +147,35 @@ impl Step<'_> {
         mailbox.modseq += 1;
         let mut changed = Vec::with_capacity(updates.len());
         for (mut item, system, keywords) in updates {
-            folder.discount(&item);
-            item.modseq = mailbox.modseq;
-            (item.flags, item.keywords) = (system, keywords);
-            folder.count(&item);
-            cached(
-                self.db,
-                "UPDATE items SET modseq = ?3, flags = ?4, keywords = ?5
-                 WHERE folder = ?1 AND uid = ?2",
-            )?
-            .execute(params![
-                row(&folder),
-                item.uid,
-                signed(item.modseq),
-                item.flags,
-                item.keywords
-            ])?;
+            self.reflag(&mailbox, &mut folder, &mut item, (system, keywords))?;
             let hash = body_hash(self.db, item.body)?;
             changed.push(item.into_item(hash));
         }
-        folder.folder.highest_modseq = mailbox.modseq;
         folder.save(self.db)?;
         mailbox.save(self.db)?;
         self.changed(&mailbox, &folder);
         Ok(Response::Flagged { changed, conflicting })
+    }
+
+    /// Gives an item other flags as of the mailbox's present modseq. The folder is saved by the caller.
+    pub(super) fn reflag(
+        &self,
+        mailbox: &MailboxRow,
+        folder: &mut FolderRow,
+        item: &mut ItemRow,
+        flags: (u8, Option<String>),
+    ) -> Result<(), Stop> {
+        folder.discount(item);
+        item.modseq = mailbox.modseq;
+        (item.flags, item.keywords) = flags;
+        folder.count(item);
+        folder.folder.highest_modseq = mailbox.modseq;
+        cached(
+            self.db,
+            "UPDATE items SET modseq = ?3, flags = ?4, keywords = ?5 WHERE folder = ?1 AND uid = ?2",
+        )?
+        .execute(params![row(folder), item.uid, signed(item.modseq), item.flags, item.keywords])?;
+        self.email_flagged(mailbox, folder, item)
     }
 
     pub(super) fn copy(
@@ -220,7 +225,8 @@ impl Step<'_> {
             return Ok(Response::Copied { uid_validity, uids: moved });
         }
         mailbox.modseq += 1;
-        for item in &items {
+        for (item, uid) in items.iter().zip(target.folder.uid_next..) {
+            self.email_moves(&mailbox, (folder, item.uid), (target.folder.id, uid))?;
             // the reference goes along; add_item takes a second one
             self.add_references(item.body, 1)?;
             self.remove_item(&mut mailbox, &mut source, item)?;
@@ -276,6 +282,7 @@ impl Step<'_> {
     ) -> Result<(), Stop> {
         cached(self.db, "DELETE FROM items WHERE folder = ? AND uid = ?")?
             .execute(params![row(folder), item.uid])?;
+        self.email_goes(mailbox, folder, item.uid)?;
         self.let_go(mailbox.row, item.body)?;
         folder.discount(item);
         mailbox.usage.items = mailbox.usage.items.saturating_sub(1);

@@ -103,6 +103,7 @@ impl Step<'_> {
         for folder in FolderRow::all(self.db, &mailbox)? {
             self.erase_folder(&mailbox, &folder)?;
         }
+        self.forget_emails(mailbox.row)?;
         cached(self.db, "DELETE FROM mailboxes WHERE id = ?")?.execute([mailbox.row])?;
         self.mailbox_is_gone(&mailbox)
     }

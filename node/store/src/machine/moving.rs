@@ -200,6 +200,7 @@ impl Step<'_> {
             self.erase_folder(&mailbox, &folder)?;
             self.forget_arriving(&folder)?;
         }
+        self.forget_emails(mailbox.row)?;
         cached(self.db, "DELETE FROM mailboxes WHERE id = ?")?.execute([mailbox.row])?;
         Ok(false)
     }

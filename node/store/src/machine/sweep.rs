@@ -48,12 +48,14 @@ impl Step<'_> {
 
     /// [`crate::Request::Sweep`].
     pub(super) fn sweep(&mut self) -> Outcome {
+        self.drop_old_uploads()?;
         let mut room = PORTION;
         while room > 0 {
             let Some((owner, mut folder)) = FolderRow::discarded(self.db)? else {
                 return Ok(Response::More(false));
             };
             let items = self.first_items(&folder, room)?;
+            self.erase_emails(&folder, items.last().map_or(0, |item| item.uid))?;
             for item in &items {
                 cached(self.db, "DELETE FROM items WHERE folder = ? AND uid = ?")?
                     .execute(params![row(&folder), item.uid])?;
@@ -80,12 +82,15 @@ impl Step<'_> {
         ] {
             cached(self.db, sql)?.execute([row(folder)])?;
         }
-        cached(
+        let erased = cached(
             self.db,
             "DELETE FROM mailboxes WHERE id = ?1 AND uuid = ?2
              AND NOT EXISTS (SELECT 1 FROM folders WHERE mailbox = -?1)",
         )?
         .execute(params![owner, discarded(owner)])?;
+        if erased > 0 {
+            self.forget_emails(owner)?;
+        }
         Ok(())
     }
 }

@@ -2,13 +2,17 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use posthouse_cluster::GroupId;
+
 use super::{
     Export, Exported, FolderState, MailboxState, MoveStep, MovedItem, Portion, Position,
     drive::{Next, Pace},
+    emails::SentEmails,
     link::{Halt, Link, unexpected},
 };
 use crate::{
-    BodyHash, DeliveryId, FolderId, Message, ModSeq, Refusal, Request, Response, Uid, UidSet,
+    BodyHash, DeliveryId, FolderId, MailboxId, Message, ModSeq, Refusal, Request, Response, Uid,
+    UidSet,
 };
 
 /// Bytes of bodies in one portion; a larger one goes alone.
@@ -30,7 +34,7 @@ pub(super) struct Carried {
 
 /// What is known of both sides.
 pub(super) struct Carrier<'a> {
-    link: &'a Link,
+    pub link: &'a Link,
     pace: Pace,
     next: Next,
     /// The mailbox does not change any more: no limits.
@@ -46,6 +50,9 @@ pub(super) struct Carrier<'a> {
     carried: Carried,
     /// Portions that go with the next step.
     bundle: Vec<Portion>,
+    pub emails: SentEmails,
+    /// Somebody had asked for emails when the round began.
+    pub emails_are_begun: bool,
 }
 
 /// What the target has of a folder.
@@ -85,6 +92,8 @@ impl<'a> Carrier<'a> {
             verified: HashMap::new(),
             carried: Carried::default(),
             bundle: Vec::new(),
+            emails: SentEmails::default(),
+            emails_are_begun: false,
         };
         let there = carrier.whole(true).await?.0.usage;
         link.note(|progress| (progress.items, progress.bytes) = (there.items, there.bytes));
@@ -98,6 +107,8 @@ impl<'a> Carrier<'a> {
         self.link.note(|progress| {
             (progress.items_total, progress.bytes_total) = (state.usage.items, state.usage.bytes);
         });
+        let emails = self.emails_state(false).await?;
+        self.emails_are_begun = emails.numbers.is_some();
         self.carry_folders(&folders).await?;
         for folder in &folders {
             let id = folder.folder.id;
@@ -106,11 +117,13 @@ impl<'a> Carrier<'a> {
                 continue;
             }
             self.carry_folder(folder).await?;
-            if !folder.folder.purpose.is_mail() {
-                self.carry_objects(id).await?;
+            match folder.folder.purpose.is_mail() {
+                true => self.carry_emails(&folder.folder).await?,
+                false => self.carry_objects(id).await?,
             }
             self.sent(id).seen = highest;
         }
+        self.carry_emails_state(emails).await?;
         self.carry_answers().await?;
         if self.mailbox.is_none() || self.frozen {
             self.carry_deliveries().await?;
@@ -135,11 +148,15 @@ impl<'a> Carrier<'a> {
         Ok(there.modseq < here.modseq)
     }
 
+    /// Where the mailbox is at one of the sides, and its name there.
+    pub(super) fn side(&self, target: bool) -> (GroupId, MailboxId) {
+        let wish = &self.link.wish;
+        if target { (wish.to, wish.id.hidden()) } else { (wish.from, self.link.source) }
+    }
+
     /// Numbers and folders of the mailbox at one of the sides.
     async fn whole(&self, target: bool) -> Result<(MailboxState, Vec<FolderState>), Halt> {
-        let wish = &self.link.wish;
-        let (store, mailbox) =
-            if target { (wish.to, wish.id.hidden()) } else { (wish.from, self.link.source) };
+        let (store, mailbox) = self.side(target);
         match self.link.export(store, Export::Mailbox { mailbox }).await? {
             Exported::Mailbox { state, folders } => Ok((state, folders)),
             _ => Err(Halt::Again),
@@ -148,7 +165,7 @@ impl<'a> Carrier<'a> {
 
     /// Takes a portion to the target; while the mailbox is frozen, with the others of the round: each way
     /// there and back is time that somebody waits.
-    async fn import(&mut self, part: Portion) -> Result<(), Halt> {
+    pub(super) async fn import(&mut self, part: Portion) -> Result<(), Halt> {
         self.bundle.push(part);
         if self.frozen && self.bundle.len() < MAX_BUNDLE {
             return Ok(());
@@ -241,7 +258,7 @@ impl<'a> Carrier<'a> {
     }
 
     /// What the source says; `None` if the folder is gone since: the next round sees that.
-    async fn source(&self, what: Export) -> Result<Option<Exported>, Halt> {
+    pub(super) async fn source(&self, what: Export) -> Result<Option<Exported>, Halt> {
         match self.link.export(self.link.wish.from, what).await {
             Ok(exported) => Ok(Some(exported)),
             Err(Halt::Refused(Refusal::NoSuchFolder)) if !self.frozen => Ok(None),
@@ -414,7 +431,7 @@ impl<'a> Carrier<'a> {
             futures_util::future::try_join(wholes, self.digests(&open)).await?;
         let equal = digests.iter().all(|(here, there)| here == there)
             && (state, &folders) == (there, &folders_there);
-        if self.frozen && !equal {
+        if self.frozen && !(equal && self.emails_are_equal().await?) {
             tracing::error!(target: "error", mailbox = ?self.link.wish.mailbox, ?state, ?there,
                 "a moved mailbox differs from the original");
             return Err(Halt::Never("the copy differs from the mailbox".into()));
@@ -456,7 +473,7 @@ type Digests = Vec<(FolderState, [u8; 32])>;
 
 /// Whether there may be more behind a portion. What comes behind one that is not full is for the next
 /// round, or a mailbox that never rests would hold the driver here.
-fn is_full(portion: usize) -> bool {
+pub(super) fn is_full(portion: usize) -> bool {
     portion >= MoveStep::PORTION
 }
 

@@ -119,6 +119,12 @@ fn names(part: &Part) -> impl Iterator<Item = String> {
 }
 
 fn decode_part(message: &[u8], part: &Part) -> String {
+    let text = part_text(message, part);
+    if part.subtype == "html" { html_to_text(&text) } else { text }
+}
+
+/// The characters of a part, with its markup.
+pub(super) fn part_text(message: &[u8], part: &Part) -> String {
     let raw = message.get(part.body as usize..part.end as usize).unwrap_or_default();
     let raw = raw.get(..MAX_TEXT).unwrap_or(raw);
     let bytes = match part.encoding.as_str() {
@@ -126,8 +132,7 @@ fn decode_part(message: &[u8], part: &Part) -> String {
         "quoted-printable" => Some(quoted_printable(raw)),
         _ => None,
     };
-    let text = decoded(bytes.as_deref().unwrap_or(raw), part.param("charset").as_deref());
-    if part.subtype == "html" { html_to_text(&text) } else { text }
+    decoded(bytes.as_deref().unwrap_or(raw), part.param("charset").as_deref())
 }
 
 /// In its charset; where that is unknown or does not fit, UTF-8 or Windows-1252.

@@ -270,7 +270,7 @@ impl<'a> Envelope<'a> {
     }
 
     /// A text, and whether that is all of it.
-    fn text(&self, text: Text) -> (Vec<u8>, bool) {
+    pub(super) fn text(&self, text: Text) -> (Vec<u8>, bool) {
         let mut folded = Vec::new();
         let mut whole = true;
         let mut add = |value: &str| {

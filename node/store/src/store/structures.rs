@@ -69,7 +69,7 @@ impl Store {
     }
 
     /// Structures of these messages; `None` where one cannot be read.
-    async fn renew(
+    pub(super) async fn renew(
         &self,
         mailbox: MailboxId,
         hashes: Vec<BodyHash>,

@@ -1,4 +1,4 @@
-//! Erases what was discarded, a portion at a time, on the node that leads the store.
+//! Erases what was discarded, and old uploads, a portion at a time, on the node that leads the store.
 
 use std::{
     pin::pin,
@@ -9,7 +9,10 @@ use std::{
 use futures_util::future::select;
 
 use super::{Inner, Store};
-use crate::{Request, machine::is_swept};
+use crate::{
+    Request,
+    machine::{has_old_uploads, is_swept},
+};
 
 /// Between two looks for what another leader, or this node before it was killed, has left.
 const LOOK: Duration = Duration::from_secs(10);
@@ -36,7 +39,10 @@ impl Store {
     async fn sweep(&self) {
         let clock = &self.inner.env.clock;
         while self.has_lease() {
-            match self.inner.readers.read(|db| Ok(is_swept(db)?)).await {
+            let now = clock.now();
+            let is_done =
+                self.inner.readers.read(move |db| Ok(is_swept(db)? && !has_old_uploads(db, now)?));
+            match is_done.await {
                 Ok(false) => {}
                 Ok(true) | Err(_) => return,
             }

@@ -11,7 +11,7 @@ use crate::{
     BodyHash, Export, Exported, FolderId, FolderState, MailboxId, MailboxState, ModSeq, MoveStep,
     MovedItem, ObjectRow, Position, RequestId, Response,
     outcome::Stop,
-    read,
+    read::{self, emails::moved},
     rows::{FolderRow, ItemRow, cached, object, signed, unsigned},
 };
 
@@ -45,6 +45,15 @@ pub(crate) fn export(db: &Connection, what: Export) -> Result<Response, Stop> {
         Export::Properties { mailbox, folder } => {
             let folder = read::folder(db, mailbox, folder)?;
             Exported::Properties(read::properties(db, folder.folder.id)?)
+        }
+        Export::Emails { mailbox, folder, after, upto } => {
+            Exported::Emails(moved::emails(db, &read::folder(db, mailbox, folder)?, after, upto)?)
+        }
+        Export::EmailEvents { mailbox, after } => {
+            Exported::EmailEvents(moved::events(db, &read::mailbox(db, mailbox)?, after)?)
+        }
+        Export::EmailsState { mailbox } => {
+            Exported::EmailsState(moved::state(db, &read::mailbox(db, mailbox)?)?)
         }
     };
     Ok(Response::Exported(exported))

@@ -109,6 +109,14 @@ impl Step<'_> {
                     .execute([row(&folder)])?;
                 self.set_properties(folder.folder.id, &properties)
             }
+            Portion::Emails { folder, emails } => {
+                self.import_emails(mailbox, &self.folder(mailbox, folder)?, &emails)
+            }
+            Portion::EmailEvents(events) => self.import_events(mailbox, &events),
+            Portion::EmailsState(state) => self.import_emails_state(mailbox, &state),
+            Portion::Upload { body, at, message: _ } => {
+                self.import_upload(mailbox, (body, at), bodies)
+            }
             Portion::Deliveries { deliveries } => {
                 for delivery in deliveries {
                     self.note_delivery(Whom::Mailbox(arrival.mailbox), delivery)?;
@@ -298,6 +306,7 @@ impl Step<'_> {
             keywords,
         };
         if let Source::Item(there) = source {
+            self.email_flagged(mailbox, folder, &arrived)?;
             folder.discount(&there);
             mailbox.usage.bytes = mailbox.usage.bytes.saturating_sub(u64::from(there.size));
             cached(self.db, "DELETE FROM items WHERE folder = ? AND uid = ?")?

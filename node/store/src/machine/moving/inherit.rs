@@ -74,6 +74,7 @@ impl Step<'_> {
                 self.add_folder(&mut left, name, *purpose, true)?;
             }
         }
+        self.renew_emails(&left)?;
         Ok(left.save(self.db)?)
     }
 

@@ -1,0 +1,265 @@
+//! Keeps emails in step with their items. A mailbox whose emails nobody has asked for has none, and nothing is written for it.
+
+mod edit;
+mod events;
+mod import;
+mod number;
+mod uploads;
+
+#[cfg(test)]
+pub(crate) use events::{MAX_EVENTS, TOLD};
+pub(crate) use uploads::has_old_uploads;
+
+use rusqlite::params;
+
+use super::{Outcome, Step, Stop, only, row};
+use crate::{
+    AsOf, EmailAnswer, EmailChange, EmailNumbers, FolderId, Gist, MailboxId, Response, Uid,
+    command::NewBody,
+    rows::{FolderRow, ItemRow, MailboxRow, cached, email::EmailRow, signed},
+};
+
+impl Step<'_> {
+    /// [`crate::Request::ChangeEmails`].
+    pub(super) fn change_emails(
+        &mut self,
+        mailbox: MailboxId,
+        change: EmailChange,
+        bodies: &[NewBody],
+    ) -> Outcome {
+        let mailbox = self.mailbox(mailbox)?;
+        let owner = mailbox.row;
+        let value =
+            match change {
+                EmailChange::Edit { edits, only_in, may } => {
+                    EmailAnswer::Edited(self.edit_emails(mailbox, &edits, only_in, &may)?)
+                }
+                EmailChange::Create { new, only_in, gist } => EmailAnswer::Created(
+                    self.create_email(mailbox, &new, only_in, &gist, only(bodies)?)?,
+                ),
+                EmailChange::Upload(_) => {
+                    let body = only(bodies)?;
+                    self.upload(owner, body, self.at)?;
+                    EmailAnswer::Uploaded(body.hash)
+                }
+                EmailChange::Number(portions) => {
+                    self.number(mailbox, &portions)?;
+                    return Ok(Response::Done);
+                }
+            };
+        let EmailNumbers { state, folders_state, .. } = self.numbers(owner)?;
+        Ok(Response::Emails(Box::new(AsOf { value, state, folders_state, complete: true })))
+    }
+
+    fn numbers(&self, mailbox: i64) -> Result<EmailNumbers, Stop> {
+        Ok(EmailNumbers::load(self.db, mailbox)?.unwrap_or_default())
+    }
+
+    /// An item has other flags now.
+    pub(super) fn email_flagged(
+        &self,
+        mailbox: &MailboxRow,
+        folder: &FolderRow,
+        item: &ItemRow,
+    ) -> Result<(), Stop> {
+        let Some(old) = EmailRow::of_item(self.db, folder.folder.id, item.uid)? else {
+            return Ok(());
+        };
+        let mut new = old.clone();
+        (new.item.flags, new.item.keywords) = (item.flags, item.keywords.clone());
+        self.replace_email(mailbox, &old, &new)
+    }
+
+    /// An item is about to be removed and added elsewhere.
+    pub(super) fn email_moves(
+        &self,
+        mailbox: &MailboxRow,
+        from: (FolderId, Uid),
+        to: (FolderId, Uid),
+    ) -> Result<(), Stop> {
+        let Some(old) = EmailRow::of_item(self.db, from.0, from.1)? else { return Ok(()) };
+        let mut new = old.clone();
+        (new.folder, new.item.uid, new.item.modseq) = (to.0, to.1, mailbox.modseq);
+        self.replace_email(mailbox, &old, &new)
+    }
+
+    /// An item is removed.
+    pub(super) fn email_goes(
+        &self,
+        mailbox: &MailboxRow,
+        folder: &FolderRow,
+        uid: Uid,
+    ) -> Result<(), Stop> {
+        match EmailRow::of_item(self.db, folder.folder.id, uid)? {
+            Some(old) => self.remove_email(mailbox, &old),
+            None => Ok(()),
+        }
+    }
+
+    /// All items of a folder are in a new one now, with their uids.
+    pub(super) fn emails_move(
+        &self,
+        mailbox: &MailboxRow,
+        from: &FolderRow,
+        to: &FolderRow,
+    ) -> Result<(), Stop> {
+        if !self.log_folder(mailbox, from, Some(to.folder.id))? {
+            return Ok(());
+        }
+        let values = [mailbox.row, row(from), row(to), signed(mailbox.modseq)];
+        for sql in [
+            "UPDATE emails SET folder = ?3, modseq = ?4 WHERE folder = ?2",
+            "INSERT INTO email_folders
+                 (mailbox, folder, born, counted, emails, unread, threads, unread_threads, numbered)
+             SELECT ?1, ?3, ?4, ?4, emails, unread, threads, unread_threads, numbered
+             FROM email_folders WHERE mailbox = ?1 AND folder = ?2",
+            "UPDATE email_folders SET counted = ?4, emails = 0, unread = 0, threads = 0,
+                 unread_threads = 0, numbered = 0 WHERE mailbox = ?1 AND folder = ?2",
+            "UPDATE email_mailboxes SET folders_state = ?4 WHERE mailbox = ?1",
+        ] {
+            cached(self.db, sql)?.execute(values)?;
+        }
+        Ok(())
+    }
+
+    /// Erases emails of a folder that is gone, up to a uid.
+    pub(super) fn erase_emails(&self, folder: &FolderRow, last: Uid) -> Result<(), Stop> {
+        let by = "WHERE folder = ? AND uid <= ?";
+        let emails = EmailRow::all(self.db, by, [row(folder), last.into()])?;
+        emails.iter().try_for_each(|email| self.erase_email(email))
+    }
+
+    /// Erases all that is kept for the emails of a mailbox that is gone: the next one may get its number.
+    pub(super) fn forget_emails(&self, mailbox: i64) -> Result<(), Stop> {
+        self.drop_uploads(mailbox)?;
+        for table in [
+            "emails",
+            "email_gists",
+            "email_links",
+            "email_events",
+            "email_folders",
+            "email_mailboxes",
+        ] {
+            self.db.execute(&format!("DELETE FROM {table} WHERE mailbox = ?"), [mailbox])?;
+        }
+        Ok(())
+    }
+
+    fn add_email(&self, mailbox: &MailboxRow, new: &EmailRow, gist: &Gist) -> Result<(), Stop> {
+        let (item, id, thread) = (&new.item, signed(new.id.0), signed(new.thread.0));
+        let sql = format!(
+            "INSERT INTO emails ({}) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+            EmailRow::COLUMNS
+        );
+        cached(self.db, &sql)?.execute(params![
+            item.uid,
+            signed(item.modseq),
+            item.flags,
+            item.size,
+            signed(item.received.0),
+            item.sent,
+            item.body,
+            item.keywords,
+            new.mailbox,
+            id,
+            thread,
+            signed(new.folder.0),
+            new.has_attachment
+        ])?;
+        cached(self.db, "INSERT INTO email_gists (mailbox, id, bytes) VALUES (?, ?, ?)")?
+            .execute(params![new.mailbox, id, postcard::to_stdvec(gist)?])?;
+        for link in &gist.links {
+            cached(self.db, "INSERT OR IGNORE INTO email_links VALUES (?, ?, ?, ?)")?.execute([
+                new.mailbox,
+                *link,
+                id,
+                thread,
+            ])?;
+        }
+        self.count_email(mailbox, new, 1)?;
+        self.log_email(mailbox, new, None, new.shown_in())
+    }
+
+    fn replace_email(
+        &self,
+        mailbox: &MailboxRow,
+        old: &EmailRow,
+        new: &EmailRow,
+    ) -> Result<(), Stop> {
+        let (item, id) = (&new.item, signed(new.id.0));
+        let sql = "UPDATE emails SET flags = ?, keywords = ? WHERE mailbox = ? AND id = ?";
+        if (&old.item.flags, &old.item.keywords) != (&item.flags, &item.keywords) {
+            cached(self.db, sql)?.execute(params![item.flags, item.keywords, new.mailbox, id])?;
+        }
+        if (old.folder, old.item.uid) != (new.folder, item.uid) {
+            let sql =
+                "UPDATE emails SET folder = ?, uid = ?, modseq = ? WHERE mailbox = ? AND id = ?";
+            let (folder, modseq) = (signed(new.folder.0), signed(item.modseq));
+            cached(self.db, sql)?.execute(params![folder, item.uid, modseq, new.mailbox, id])?;
+        }
+        let counted = |email: &EmailRow| (email.folder, email.shown_in(), email.is_unread());
+        if counted(old) != counted(new) {
+            self.count_email(mailbox, old, -1)?;
+            self.count_email(mailbox, new, 1)?;
+        }
+        self.log_email(mailbox, new, old.shown_in(), new.shown_in())
+    }
+
+    fn remove_email(&self, mailbox: &MailboxRow, old: &EmailRow) -> Result<(), Stop> {
+        self.erase_email(old)?;
+        self.count_email(mailbox, old, -1)?;
+        self.log_email(mailbox, old, old.shown_in(), None)
+    }
+
+    fn erase_email(&self, email: &EmailRow) -> Result<(), Stop> {
+        let (mailbox, id) = (email.mailbox, signed(email.id.0));
+        for link in email.gist(self.db)?.links {
+            cached(self.db, "DELETE FROM email_links WHERE mailbox = ? AND link = ? AND id = ?")?
+                .execute([mailbox, link, id])?;
+        }
+        for sql in [
+            "DELETE FROM email_gists WHERE mailbox = ? AND id = ?",
+            "DELETE FROM emails WHERE mailbox = ? AND id = ?",
+        ] {
+            cached(self.db, sql)?.execute([mailbox, id])?;
+        }
+        Ok(())
+    }
+
+    /// Counts an email in (1) or out (-1).
+    fn count_email(&self, mailbox: &MailboxRow, email: &EmailRow, by: i64) -> Result<(), Stop> {
+        let folder = signed(email.folder.0);
+        let sql = "SELECT count(*), coalesce(sum(flags & 17 = 0), 0) FROM emails
+                   INDEXED BY emails_by_thread
+                   WHERE mailbox = ? AND thread = ? AND folder = ? AND flags & 8 = 0 AND id <> ?";
+        let values = [email.mailbox, signed(email.thread.0), folder, signed(email.id.0)];
+        let (others, unread_others): (i64, i64) =
+            cached(self.db, sql)?.query_row(values, |row| Ok((row.get(0)?, row.get(1)?)))?;
+        let (is_shown, is_unread) = (email.shown_in().is_some(), email.is_unread());
+        let [emails, unread, threads, unread_threads] =
+            [is_shown, is_unread, is_shown && others == 0, is_unread && unread_others == 0]
+                .map(|counts| i64::from(counts) * by);
+        let now = if self.is_copying || !is_shown { 0 } else { signed(mailbox.modseq) };
+        let sql = "INSERT INTO email_folders
+                       (mailbox, folder, born, counted, emails, unread, threads, unread_threads, numbered)
+                   VALUES (?1, ?2, ?9, ?3, ?4, ?5, ?6, ?7, ?8) ON CONFLICT (mailbox, folder)
+                   DO UPDATE SET counted = max(counted, ?3), emails = emails + ?4, unread = unread + ?5,
+                       threads = threads + ?6, unread_threads = unread_threads + ?7,
+                       numbered = numbered + ?8";
+        let (owner, born) = (email.mailbox, signed(mailbox.modseq));
+        cached(self.db, sql)?.execute([
+            owner,
+            folder,
+            now,
+            emails,
+            unread,
+            threads,
+            unread_threads,
+            by,
+            born,
+        ])?;
+        let sql = "UPDATE email_mailboxes SET folders_state = ?2 WHERE mailbox = ?1 AND folders_state < ?2";
+        cached(self.db, sql)?.execute([owner, now])?;
+        Ok(())
+    }
+}

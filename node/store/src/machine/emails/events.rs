@@ -1,0 +1,107 @@
+//! What became of emails, in the order in which it happened.
+
+use rusqlite::OptionalExtension;
+
+use super::super::{Step, Stop, row};
+use crate::{
+    EmailEvent, FolderId,
+    rows::{FolderRow, MailboxRow, cached, email::EmailRow, signed, unsigned},
+};
+
+/// For so many milliseconds events are remembered at least (RFC 8620 §5.2),
+const REMEMBERED: u64 = 30 * 24 * 3600 * 1000;
+/// unless there are more than these: then beginning anew is less work for a program, too.
+pub(crate) const MAX_EVENTS: u64 = if cfg!(test) { 2048 } else { 51_200 };
+/// Old events are looked for after so many new ones.
+const LOOK: u64 = 256;
+/// Most emails of a folder that goes as a whole of which each gets an event.
+pub(crate) const TOLD: i64 = 1000;
+
+impl Step<'_> {
+    pub(super) fn log_email(
+        &self,
+        mailbox: &MailboxRow,
+        email: &EmailRow,
+        from: Option<FolderId>,
+        to: Option<FolderId>,
+    ) -> Result<(), Stop> {
+        if self.is_copying || (from, to) == (None, None) {
+            return Ok(());
+        }
+        let (modseq, id, thread, at) = (mailbox.modseq, email.id, email.thread, self.at);
+        let is_new = self.put_event(mailbox, &EmailEvent { modseq, id, thread, from, to, at })?;
+        let sql = "UPDATE email_mailboxes SET state = ?, logged = logged + ? WHERE mailbox = ?
+                   RETURNING logged";
+        let logged = cached(self.db, sql)?
+            .query_row([signed(modseq), is_new.into(), mailbox.row], |row| row.get(0).map(unsigned))
+            .optional()?;
+        match logged {
+            Some(logged) if logged.is_multiple_of(LOOK) => self.forget_events(mailbox, logged),
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether it is the first one of its email at its modseq; a further one says where the email went.
+    pub(super) fn put_event(&self, mailbox: &MailboxRow, event: &EmailEvent) -> Result<bool, Stop> {
+        let [from, to] = [event.from, event.to].map(|folder| folder.map_or(0, |id| signed(id.0)));
+        let (modseq, id) = (signed(event.modseq), signed(event.id.0));
+        let values =
+            [mailbox.row, modseq, id, signed(event.thread.0), from, to, signed(event.at.0)];
+        let sql = "INSERT OR IGNORE INTO email_events VALUES (?, ?, ?, ?, ?, ?, ?)";
+        if cached(self.db, sql)?.execute(values)? > 0 {
+            return Ok(true);
+        }
+        let sql = "UPDATE email_events SET went = ? WHERE mailbox = ? AND modseq = ? AND id = ?";
+        cached(self.db, sql)?.execute([to, mailbox.row, modseq, id])?;
+        Ok(false)
+    }
+
+    /// All emails of a folder go to another one, or away; whether there are any. Takes no longer for a large folder: nobody is told
+    /// of each of its emails, everybody begins anew.
+    pub(in crate::machine) fn log_folder(
+        &self,
+        mailbox: &MailboxRow,
+        folder: &FolderRow,
+        to: Option<FolderId>,
+    ) -> Result<bool, Stop> {
+        let emails = EmailRow::all(self.db, "WHERE folder = ? LIMIT ?", [row(folder), TOLD + 1])?;
+        if emails.len() as i64 > TOLD {
+            self.forget_events_up_to(mailbox, mailbox.modseq)?;
+            return Ok(true);
+        }
+        for email in emails.iter().filter(|email| email.shown_in().is_some()) {
+            self.log_email(mailbox, email, email.shown_in(), to)?;
+        }
+        Ok(!emails.is_empty())
+    }
+
+    fn forget_events(&self, mailbox: &MailboxRow, logged: u64) -> Result<(), Stop> {
+        let sql =
+            "SELECT modseq, at FROM email_events WHERE mailbox = ? ORDER BY modseq, id LIMIT ?";
+        let (mut statement, mut horizon) = (cached(self.db, sql)?, None);
+        let mut rows = statement.query([mailbox.row, signed(4 * LOOK)])?;
+        let mut left = logged;
+        while let Some(row) = rows.next()? {
+            let is_old = unsigned(row.get(1)?).saturating_add(REMEMBERED) < self.at.0;
+            if !is_old && left <= MAX_EVENTS {
+                break;
+            }
+            (horizon, left) = (Some(unsigned(row.get(0)?)), left.saturating_sub(1));
+        }
+        drop(rows);
+        horizon.map_or(Ok(()), |horizon| self.forget_events_up_to(mailbox, horizon))
+    }
+
+    pub(super) fn forget_events_up_to(
+        &self,
+        mailbox: &MailboxRow,
+        horizon: u64,
+    ) -> Result<(), Stop> {
+        let sql = "DELETE FROM email_events WHERE mailbox = ? AND modseq <= ?";
+        let forgotten = cached(self.db, sql)?.execute([mailbox.row, signed(horizon)])?;
+        let sql = "UPDATE email_mailboxes SET horizon = max(horizon, ?2), state = max(state, ?2),
+                   logged = logged - ?3 WHERE mailbox = ?1";
+        cached(self.db, sql)?.execute([mailbox.row, signed(horizon), forgotten as i64])?;
+        Ok(())
+    }
+}

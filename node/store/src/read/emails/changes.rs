@@ -1,0 +1,166 @@
+//! What became of emails, threads and folders since a state (RFC 8620 §5.2).
+
+use std::collections::BTreeMap;
+
+use posthouse_cluster::Timestamp;
+use rusqlite::Connection;
+
+use super::View;
+use crate::{
+    Changed, Cursor, EmailEvent, EmailId, FolderId, ModSeq, Refusal, ThreadId,
+    outcome::Stop,
+    rows::{cached, signed, unsigned},
+};
+
+/// Most ids in one answer.
+const MAX: u32 = 5000;
+
+/// Hands out the events behind a place, as long as `each` wants more.
+pub(super) fn events(
+    db: &Connection,
+    mailbox: i64,
+    since: Cursor,
+    mut each: impl FnMut(EmailEvent) -> bool,
+) -> Result<(), Stop> {
+    let sql = "SELECT modseq, id, thread, came, went, at FROM email_events
+               WHERE mailbox = ? AND (modseq, id) > (?, ?) ORDER BY modseq, id";
+    let mut statement = cached(db, sql)?;
+    let within = since.within.map_or(i64::MAX, |id| signed(id.0));
+    let mut rows = statement.query([mailbox, signed(since.modseq), within])?;
+    while let Some(row) = rows.next()? {
+        let at = |column: usize| row.get(column).map(unsigned);
+        let folder = |id: u64| (id > 0).then_some(FolderId(id));
+        let event = EmailEvent {
+            modseq: at(0)?,
+            id: EmailId(at(1)?),
+            thread: ThreadId(at(2)?),
+            from: folder(at(3)?),
+            to: folder(at(4)?),
+            at: Timestamp(at(5)?),
+        };
+        if !each(event) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+impl<Id> Changed<Id> {
+    fn new(upto: Cursor, more: bool) -> Self {
+        let (created, updated, destroyed) = (Vec::new(), Vec::new(), Vec::new());
+        Self { created, updated, destroyed, upto, more, only_counts: false }
+    }
+
+    fn add(&mut self, id: Id, was: bool, is: bool) {
+        match (was, is) {
+            (false, true) => self.created.push(id),
+            (true, true) => self.updated.push(id),
+            (true, false) => self.destroyed.push(id),
+            (false, false) => {}
+        }
+    }
+}
+
+impl View<'_> {
+    /// Whether all events behind a place are known.
+    pub(super) fn remembers(&self, since: Cursor) -> bool {
+        let numbers = self.numbers();
+        let first = numbers.horizon + u64::from(since.within.is_some());
+        (first..=numbers.state).contains(&since.modseq)
+    }
+
+    /// Whether the email was to be seen before an event, and whether it is afterwards.
+    fn sight(&self, event: &EmailEvent) -> (bool, bool) {
+        let sees = |folder: Option<FolderId>| folder.is_some_and(|id| self.among.has(id));
+        (sees(event.from), sees(event.to))
+    }
+
+    /// Hands out events until `take` has no room for one, and says how far it got.
+    fn page<Id>(
+        &self,
+        since: Cursor,
+        mut take: impl FnMut(&EmailEvent) -> bool,
+    ) -> Result<Changed<Id>, Stop> {
+        if !self.remembers(since) {
+            return Err(Refusal::Forgotten.into());
+        }
+        let (mut upto, mut more) = (since, false);
+        events(self.db, self.mailbox.row, since, |event| {
+            more = !take(&event);
+            // a place must not name an email that may not be seen
+            if !more && self.sight(&event) != (false, false) {
+                upto = Cursor { modseq: event.modseq, within: Some(event.id) };
+            }
+            !more
+        })?;
+        Ok(Changed::new(if more { upto } else { self.numbers().state.into() }, more))
+    }
+
+    pub(super) fn changes(&self, since: Cursor, limit: u32) -> Result<Changed<EmailId>, Stop> {
+        let (mut emails, limit) = (BTreeMap::new(), limit.clamp(1, MAX) as usize);
+        let mut changed = self.page(since, |event| {
+            let (was, is) = self.sight(event);
+            if !was && !is {
+                return true;
+            }
+            let fits = emails.len() < limit || emails.contains_key(&event.id);
+            if fits {
+                emails.entry(event.id).or_insert((was, is)).1 = is;
+            }
+            fits
+        })?;
+        emails.into_iter().for_each(|(id, (was, is))| changed.add(id, was, is));
+        Ok(changed)
+    }
+
+    pub(super) fn thread_changes(
+        &self,
+        since: Cursor,
+        limit: u32,
+    ) -> Result<Changed<ThreadId>, Stop> {
+        let growth = |event: &EmailEvent| {
+            let (was, is) = self.sight(event);
+            i64::from(is) - i64::from(was)
+        };
+        // by how many emails each has grown within this answer, and behind it
+        let mut threads = BTreeMap::<ThreadId, (i64, i64)>::new();
+        let limit = limit.clamp(1, MAX) as usize;
+        let mut changed = self.page(since, |event| {
+            if growth(event) == 0 {
+                return true;
+            }
+            let fits = threads.len() < limit || threads.contains_key(&event.thread);
+            if fits {
+                threads.entry(event.thread).or_default().0 += growth(event);
+            }
+            fits
+        })?;
+        events(self.db, self.mailbox.row, changed.upto, |event| {
+            threads.entry(event.thread).and_modify(|(_, later)| *later += growth(&event));
+            true
+        })?;
+        for (id, (within, later)) in threads {
+            let then = self.members(id)?.len() as i64 - later;
+            changed.add(id, then - within > 0, then > 0);
+        }
+        Ok(changed)
+    }
+
+    pub(super) fn folder_changes(&self, since: ModSeq) -> Result<Changed<FolderId>, Stop> {
+        let numbers = self.numbers();
+        if !(numbers.folders_horizon..=numbers.folders_state).contains(&since) {
+            return Err(Refusal::Forgotten.into());
+        }
+        let mut changed = Changed::new(numbers.folders_state.into(), false);
+        changed.only_counts = true;
+        for noted in self.noted.iter().map(|row| &row.noted) {
+            let (was, is) = (noted.born <= since, noted.gone == 0);
+            let last = noted.born.max(noted.named).max(noted.counted).max(noted.gone);
+            if last > since && self.among.has(noted.folder) {
+                changed.add(noted.folder, was, is);
+                changed.only_counts &= !(was && is && noted.named > since);
+            }
+        }
+        Ok(changed)
+    }
+}

@@ -1,0 +1,175 @@
+//! What an email needs to know of its message. Takes time in proportion to its length.
+
+use std::collections::HashSet;
+
+use mail_parser::decoders::html::html_to_text;
+use posthouse_message::decode_words;
+
+use crate::{
+    Email, Gist, Part, Structure,
+    read::{
+        fold::fold,
+        references::{self, HASH},
+        subject,
+        text::part_text,
+    },
+};
+
+/// References that count: the first, and the last ones.
+const REFERENCES: usize = 10;
+/// Bytes of a text in which a preview is looked for.
+const LOOKED_AT: usize = 256 << 10;
+/// What programs in other languages put before the subject of an answer or a forwarded message.
+const LEADERS: [&str; 9] = ["aw", "wg", "antw", "sv", "vs", "tr", "rv", "odp", "res"];
+/// Names in the markup with which programs begin what they quote.
+const HISTORY: [&str; 5] =
+    ["gmail_quote", "divrplyfwdmsg", "appendonsend", "moz-cite-prefix", "yahoo_quoted"];
+/// Elements that begin a line.
+const BLOCKS: [&str; 10] = ["div", "p", "td", "th", "li", "h1", "h2", "h3", "h4", "hr"];
+
+pub(crate) fn of(message: &[u8]) -> Gist {
+    let structure = Structure::parse(message);
+    let mut leaves = Vec::new();
+    collect(&structure.root, &mut leaves);
+    let (texts, others): (Vec<&Part>, Vec<&Part>) =
+        leaves.into_iter().partition(|part| is_text(part));
+    let of_kind = |subtype: &'static str| {
+        texts
+            .iter()
+            .filter(move |part| part.subtype == subtype)
+            .map(|part| part_text(message, part))
+    };
+    let from_html = |html: String| preview(&without_markup(&html));
+    let mut previews =
+        of_kind("plain").map(|text| preview(&text)).chain(of_kind("html").map(from_html));
+    let preview = previews.find(|preview| !preview.is_empty()).unwrap_or_default();
+    let has_attachment = !others.is_empty() && {
+        let shown: HashSet<String> = of_kind("html").flat_map(|html| content_ids(&html)).collect();
+        let id =
+            |part: &Part| Some(part.id.as_ref()?.trim().trim_matches(['<', '>']).to_lowercase());
+        others.iter().any(|part| id(part).is_none_or(|id| !shown.contains(&id)))
+    };
+    Gist { links: links(message, &structure), preview, has_attachment }
+}
+
+/// Parts without parts in them, but for signatures. The depth is bounded by [`Structure::MAX_DEPTH`].
+fn collect<'a>(part: &'a Part, leaves: &mut Vec<&'a Part>) {
+    if part.kind == "multipart" {
+        part.children.iter().for_each(|child| collect(child, leaves));
+    } else if !part.subtype.ends_with("-signature") {
+        leaves.push(part);
+    }
+}
+
+fn is_text(part: &Part) -> bool {
+    let is_attached =
+        part.disposition.as_ref().is_some_and(|(how, _)| how.eq_ignore_ascii_case("attachment"));
+    part.kind == "text"
+        && matches!(part.subtype.as_str(), "plain" | "html")
+        && !is_attached
+        && (part.header == 0 || part.file_name().is_none())
+}
+
+/// What stands behind each `cid:`, in lower case.
+fn content_ids(html: &str) -> Vec<String> {
+    let is_end = |c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '>' | ')');
+    let html = html.to_lowercase();
+    let ids = html.split("cid:").skip(1).filter_map(|rest| rest.split(is_end).next());
+    ids.map(|id| id.replace("%40", "@")).collect()
+}
+
+fn links(message: &[u8], structure: &Structure) -> Vec<i64> {
+    let envelope = &structure.envelope;
+    let header = message.get(..structure.root.body as usize).unwrap_or(message);
+    let hashes =
+        references::of(header, envelope.in_reply_to.as_deref(), envelope.message_id.as_deref());
+    let mut ids: Vec<&[u8]> = hashes.chunks(HASH).collect();
+    if ids.len() > 1 + REFERENCES {
+        ids.drain(2..ids.len() + 1 - REFERENCES);
+    }
+    let subject = fold(&decode_words(envelope.subject.as_deref().unwrap_or_default()));
+    // some programs fold long subjects in other places
+    let subject = blake3::hash(base(&subject).replace(' ', "").as_bytes());
+    let link = |id: &[u8]| {
+        let hash = blake3::keyed_hash(subject.as_bytes(), id);
+        i64::from_le_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
+    };
+    ids.into_iter().filter(|id| **id != [0; HASH]).map(link).collect()
+}
+
+fn base(mut subject: &str) -> &str {
+    // a bound, as each round may read all of it
+    for _ in 0..16 {
+        subject = subject::base(subject).0;
+        match subject.split_once(':') {
+            Some((leader, rest)) if LEADERS.contains(&leader.trim_end()) => subject = rest,
+            _ => break,
+        }
+    }
+    subject
+}
+
+/// The text of HTML; lines that it quotes begin with `>`.
+fn without_markup(html: &str) -> String {
+    let html = html.get(..html.floor_char_boundary(LOOKED_AT)).unwrap_or_default();
+    let mut pieces = html.split('<');
+    let (mut kept, mut quoted) = (pieces.next().unwrap_or_default().to_owned(), 0_u32);
+    for piece in pieces {
+        let tag = piece.split('>').next().unwrap_or_default().to_ascii_lowercase();
+        let name = tag.split(|c: char| c.is_whitespace()).next().unwrap_or_default();
+        match name {
+            "blockquote" if quoted == 0 => {
+                kept.push_str("<br>&gt;<br>");
+                quoted = 1;
+            }
+            "blockquote" => quoted += 1,
+            "/blockquote" => quoted = quoted.saturating_sub(1),
+            _ if quoted > 0 => {}
+            "div" if HISTORY.iter().any(|mark| tag.contains(mark)) => {
+                kept.push_str("<br>_____<br>")
+            }
+            _ if BLOCKS.contains(&name.trim_start_matches('/')) => kept.push_str("<br>"),
+            _ => {}
+        }
+        if quoted == 0 {
+            kept.extend(["<", piece]);
+        }
+    }
+    html_to_text(&kept)
+}
+
+/// What the sender wrote; where that is nothing, what was passed on.
+fn preview(text: &str) -> String {
+    let text = text.get(..text.floor_char_boundary(LOOKED_AT)).unwrap_or_default();
+    let is_quoted = |line: &str| line.starts_with('>');
+    let is_end = |line: &str| {
+        let is_titled = line.starts_with("-----") && line.contains(char::is_alphabetic);
+        line == "--" || line.starts_with("_____") || (is_titled && line.ends_with("---"))
+    };
+    let lines = || text.lines().map(str::trim).filter(|line| !line.is_empty());
+    let mut own = lines().take_while(|line| !is_end(line)).peekable();
+    let own = std::iter::from_fn(|| {
+        let line = own.next()?;
+        let names_who = line.ends_with(':') && own.peek().is_some_and(|next| is_quoted(next));
+        Some(if is_quoted(line) || names_who { "" } else { line })
+    });
+    let own = shortened(own);
+    if !own.is_empty() {
+        return own;
+    }
+    shortened(lines().filter(|line| !is_end(line)).map(|line| line.trim_start_matches(['>', ' '])))
+}
+
+fn shortened<'a>(lines: impl Iterator<Item = &'a str>) -> String {
+    // newsletters fill the place of a preview with these
+    let is_unseen =
+        |c: char| matches!(c, '\u{ad}' | '\u{34f}' | '\u{200b}'..='\u{200f}' | '\u{feff}');
+    let words = lines.flat_map(|line| line.split(|c: char| c.is_whitespace() || c.is_control()));
+    let words = words.filter(|word| !word.chars().all(is_unseen));
+    let text: String = words
+        .flat_map(|word| [' '].into_iter().chain(word.chars()))
+        .skip(1)
+        .take(Email::MAX_PREVIEW)
+        .collect();
+    text.trim_end().to_owned()
+}

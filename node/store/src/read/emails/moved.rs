@@ -1,0 +1,83 @@
+//! What a move or a backup reads of emails.
+
+use posthouse_cluster::Timestamp;
+use rusqlite::Connection;
+
+use super::changes;
+use crate::{
+    BodyHash, Cursor, EmailEvent, EmailNumbers, EmailsState, ModSeq, MoveStep, MovedEmail,
+    outcome::Stop,
+    rows::{
+        FolderRow, MailboxRow, cached,
+        email::{EmailRow, NotedRow},
+        signed, unsigned,
+    },
+};
+
+/// A portion of the emails of a folder in order of (modseq, uid).
+pub(crate) fn emails(
+    db: &Connection,
+    folder: &FolderRow,
+    after: crate::Position,
+    upto: ModSeq,
+) -> Result<Vec<MovedEmail>, Stop> {
+    let sql = format!(
+        "SELECT {} FROM emails INDEXED BY emails_by_modseq
+         WHERE folder = ? AND (modseq, uid) > (?, ?) AND modseq <= ? ORDER BY modseq, uid LIMIT {}",
+        EmailRow::COLUMNS,
+        MoveStep::PORTION
+    );
+    let values = [signed(folder.folder.id.0), signed(after.modseq), after.uid.into(), signed(upto)];
+    let mut emails = Vec::new();
+    for email in cached(db, &sql)?.query_map(values, EmailRow::read)? {
+        let email = email?;
+        let (uid, modseq, gist) = (email.item.uid, email.item.modseq, email.gist(db)?);
+        emails.push(MovedEmail { id: email.id, thread: email.thread, uid, modseq, gist });
+    }
+    Ok(emails)
+}
+
+/// Adds the emails of a folder to its digest: nothing if there are none, as for older programs.
+pub(crate) fn digest(
+    db: &Connection,
+    folder: &FolderRow,
+    hash: &mut blake3::Hasher,
+) -> Result<(), Stop> {
+    let sql = "SELECT e.id, e.thread, e.uid, e.modseq, e.flags, g.bytes
+               FROM emails e JOIN email_gists g ON g.mailbox = e.mailbox AND g.id = e.id
+               WHERE e.folder = ? ORDER BY e.uid";
+    let mut statement = cached(db, sql)?;
+    let mut rows = statement.query([signed(folder.folder.id.0)])?;
+    while let Some(row) = rows.next()? {
+        for column in 0..5 {
+            hash.update(&row.get::<_, i64>(column)?.to_le_bytes());
+        }
+        hash.update(row.get_ref(5)?.as_blob()?);
+    }
+    Ok(())
+}
+
+pub(crate) fn events(
+    db: &Connection,
+    mailbox: &MailboxRow,
+    after: Cursor,
+) -> Result<Vec<EmailEvent>, Stop> {
+    let mut events = Vec::new();
+    changes::events(db, mailbox.row, after, |event| {
+        events.push(event);
+        events.len() < MoveStep::PORTION
+    })?;
+    Ok(events)
+}
+
+pub(crate) fn state(db: &Connection, mailbox: &MailboxRow) -> Result<EmailsState, Stop> {
+    let sql = "SELECT b.hash, u.at FROM uploads u JOIN bodies b ON b.id = u.body
+               WHERE u.mailbox = ? ORDER BY u.at, b.hash";
+    let uploads = cached(db, sql)?
+        .query_map([mailbox.row], |row| {
+            Ok((BodyHash(row.get(0)?), Timestamp(unsigned(row.get(1)?))))
+        })?
+        .collect::<Result<_, _>>()?;
+    let folders = NotedRow::all(db, mailbox.row)?.into_iter().map(|row| row.noted).collect();
+    Ok(EmailsState { numbers: EmailNumbers::load(db, mailbox.row)?, folders, uploads })
+}

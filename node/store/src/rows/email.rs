@@ -1,0 +1,198 @@
+//! Rows of emails, and of what is noted of their mailboxes and folders.
+
+use rusqlite::{Connection, OptionalExtension, Row, params};
+
+use super::{ItemRow, cached, signed, unsigned};
+use crate::{
+    EmailCounts, EmailId, EmailNumbers, Flags, Folder, FolderId, Gist, ModSeq, NotedFolder,
+    ThreadId, Uid, outcome::Stop,
+};
+
+/// An email. It has a copy of its item, so that lists need no second table.
+#[derive(Clone, Debug)]
+pub(crate) struct EmailRow {
+    /// [`ItemRow::modseq`] is when the email got this item.
+    pub item: ItemRow,
+    pub mailbox: i64,
+    pub id: EmailId,
+    pub thread: ThreadId,
+    pub folder: FolderId,
+    pub has_attachment: bool,
+}
+
+impl EmailRow {
+    pub(crate) const COLUMNS: &str = "uid, modseq, flags, size, received, sent, body, keywords, \
+                                      mailbox, id, thread, folder, attachment";
+
+    pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
+        Ok(Self {
+            item: ItemRow::read(row)?,
+            mailbox: row.get(8)?,
+            id: EmailId(unsigned(row.get(9)?)),
+            thread: ThreadId(unsigned(row.get(10)?)),
+            folder: FolderId(unsigned(row.get(11)?)),
+            has_attachment: row.get(12)?,
+        })
+    }
+
+    /// Those for which a condition with two values holds.
+    pub(crate) fn all(db: &Connection, by: &str, values: [i64; 2]) -> rusqlite::Result<Vec<Self>> {
+        let sql = format!("SELECT {} FROM emails {by}", Self::COLUMNS);
+        cached(db, &sql)?.query_map(values, Self::read)?.collect()
+    }
+
+    pub(crate) fn by_id(
+        db: &Connection,
+        mailbox: i64,
+        id: EmailId,
+    ) -> rusqlite::Result<Option<Self>> {
+        Ok(Self::all(db, "WHERE mailbox = ? AND id = ?", [mailbox, signed(id.0)])?.pop())
+    }
+
+    pub(crate) fn of_item(
+        db: &Connection,
+        folder: FolderId,
+        uid: Uid,
+    ) -> rusqlite::Result<Option<Self>> {
+        Ok(Self::all(db, "WHERE folder = ? AND uid = ?", [signed(folder.0), uid.into()])?.pop())
+    }
+
+    pub(crate) fn of_thread(
+        db: &Connection,
+        mailbox: i64,
+        thread: ThreadId,
+    ) -> rusqlite::Result<Vec<Self>> {
+        let by = "INDEXED BY emails_by_thread WHERE mailbox = ? AND thread = ?";
+        Self::all(db, by, [mailbox, signed(thread.0)])
+    }
+
+    /// Its folder, unless it is about to be expunged.
+    pub(crate) fn shown_in(&self) -> Option<FolderId> {
+        (!self.item.has(Flags::DELETED)).then_some(self.folder)
+    }
+
+    pub(crate) fn is_unread(&self) -> bool {
+        !self.item.has(Flags::SEEN | Flags::DRAFT | Flags::DELETED)
+    }
+
+    pub(crate) fn gist(&self, db: &Connection) -> Result<Gist, Stop> {
+        let bytes: Vec<u8> =
+            cached(db, "SELECT bytes FROM email_gists WHERE mailbox = ? AND id = ?")?
+                .query_row([self.mailbox, signed(self.id.0)], |row| row.get(0))?;
+        Ok(postcard::from_bytes(&bytes)?)
+    }
+}
+
+impl EmailNumbers {
+    /// `None` as long as nobody has asked for emails of the mailbox.
+    pub(crate) fn load(db: &Connection, mailbox: i64) -> rusqlite::Result<Option<Self>> {
+        let sql = "SELECT next_id, state, horizon, folders_state, folders_horizon, logged
+                   FROM email_mailboxes WHERE mailbox = ?";
+        let read = |row: &Row<'_>| {
+            let at = |column: usize| row.get(column).map(unsigned);
+            Ok(Self {
+                next_id: at(0)?,
+                state: at(1)?,
+                horizon: at(2)?,
+                folders_state: at(3)?,
+                folders_horizon: at(4)?,
+                logged: at(5)?,
+            })
+        };
+        cached(db, sql)?.query_row([mailbox], read).optional()
+    }
+
+    pub(crate) fn save(&self, db: &Connection, mailbox: i64) -> rusqlite::Result<()> {
+        cached(db, "INSERT OR REPLACE INTO email_mailboxes VALUES (?, ?, ?, ?, ?, ?, ?)")?
+            .execute([
+                mailbox,
+                signed(self.next_id),
+                signed(self.state),
+                signed(self.horizon),
+                signed(self.folders_state),
+                signed(self.folders_horizon),
+                signed(self.logged),
+            ])?;
+        Ok(())
+    }
+}
+
+/// What is noted of a folder, and what follows from its emails.
+#[derive(Clone, Debug)]
+pub(crate) struct NotedRow {
+    pub noted: NotedFolder,
+    pub counts: EmailCounts,
+    /// Items that have ids, those with \Deleted too.
+    pub numbered: u32,
+    /// All items from the first uid to the last one have ids: nobody needs to look there.
+    pub span: (Uid, Uid),
+}
+
+impl NotedRow {
+    /// Ascending by folder.
+    pub(crate) fn all(db: &Connection, mailbox: i64) -> rusqlite::Result<Vec<Self>> {
+        let sql = "SELECT folder, label, born, named, counted, gone, emails, unread, threads,
+                          unread_threads, numbered, low, high
+                   FROM email_folders WHERE mailbox = ? ORDER BY folder";
+        let read = |row: &Row<'_>| {
+            let at = |column: usize| row.get(column).map(unsigned);
+            Ok(Self {
+                noted: NotedFolder {
+                    folder: FolderId(at(0)?),
+                    label: row.get(1)?,
+                    born: at(2)?,
+                    named: at(3)?,
+                    counted: at(4)?,
+                    gone: at(5)?,
+                },
+                counts: EmailCounts {
+                    emails: row.get(6)?,
+                    unread: row.get(7)?,
+                    threads: row.get(8)?,
+                    unread_threads: row.get(9)?,
+                },
+                numbered: row.get(10)?,
+                span: (row.get(11)?, row.get(12)?),
+            })
+        };
+        cached(db, sql)?.query_map([mailbox], read)?.collect()
+    }
+
+    /// The one of a folder among [`Self::all`].
+    pub(crate) fn of(all: &[Self], folder: FolderId) -> Option<&Self> {
+        all.get(all.binary_search_by_key(&folder, |row| row.noted.folder).ok()?)
+    }
+}
+
+impl NotedFolder {
+    pub(crate) fn save(&self, db: &Connection, mailbox: i64) -> rusqlite::Result<()> {
+        let sql = "INSERT INTO email_folders (mailbox, folder, label, born, named, counted, gone)
+                   VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7) ON CONFLICT (mailbox, folder)
+                   DO UPDATE SET label = ?3, born = ?4, named = ?5, counted = ?6, gone = ?7";
+        let [born, named, counted, gone] =
+            [self.born, self.named, self.counted, self.gone].map(signed);
+        let folder = signed(self.folder.0);
+        cached(db, sql)?
+            .execute(params![mailbox, folder, self.label, born, named, counted, gone])?;
+        Ok(())
+    }
+
+    /// Notes that differ from the folders of mail as they are, as they would be at this modseq.
+    pub(crate) fn news(folders: &[Folder], noted: &[NotedRow], now: ModSeq) -> Vec<Self> {
+        let mut news = Vec::new();
+        for folder in folders {
+            let purpose = super::purpose_number(folder.purpose);
+            let label = format!("{purpose} {} {}", u8::from(folder.subscribed), folder.name);
+            let known = NotedRow::of(noted, folder.id).map(|row| &row.noted);
+            if known.is_none_or(|known| known.label != label) {
+                let (born, counted) = known.map_or((now, 0), |known| (known.born, known.counted));
+                news.push(Self { folder: folder.id, label, born, named: now, counted, gone: 0 });
+            }
+        }
+        let there: std::collections::BTreeSet<_> = folders.iter().map(|one| one.id).collect();
+        let is_gone = |row: &&NotedRow| row.noted.gone == 0 && !there.contains(&row.noted.folder);
+        let gone = noted.iter().filter(is_gone);
+        news.extend(gone.map(|row| Self { label: String::new(), gone: now, ..row.noted }));
+        news
+    }
+}
