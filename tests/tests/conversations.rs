@@ -1,5 +1,5 @@
-//! What Apple's programs, DAVx5 and Thunderbird ask, from finding the server to the second sync, played against a node. The files in
-//! `data/conversations` are written from public descriptions; they are no recordings. Their lines:
+//! What Apple's programs, DAVx5 and Thunderbird ask, from finding the server to the second sync, played against a node. Of the files in
+//! `data/conversations` Thunderbird's is recorded; the others are written from public descriptions. Their lines:
 //!
 //! | line | means |
 //! | --- | --- |
