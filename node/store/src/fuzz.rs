@@ -26,6 +26,7 @@ pub fn search(message: &[u8]) {
         body: 0,
         keywords: None,
     };
+    crate::words::fuzz::words(message);
     let text = |words: &str| Query::Text(words.into());
     let near = Query::SentSince(posthouse_cluster::Timestamp(0));
     for (query, expected) in [
@@ -33,7 +34,11 @@ pub fn search(message: &[u8]) {
         (Query::Body("A".into()), false),
         (Query::And(vec![near, Query::Header("subject".into(), "A".into())]), false),
     ] {
-        assert_eq!(read::examine(&query, &item, message), expected, "{query:?}");
+        assert_eq!(
+            read::examine(&query, &item, message, &Default::default()),
+            expected,
+            "{query:?}"
+        );
     }
 }
 

@@ -33,6 +33,7 @@ mod structures;
 mod uids;
 mod uses;
 mod usual;
+mod words;
 
 #[cfg(test)]
 mod tests;
@@ -51,3 +52,4 @@ pub use sorted::{Sorted, Way};
 pub use store::{Collection, FAIL_POINTS, ReplicaState, Scrub, Store, StoreOptions, Totals};
 pub use stores::{Locate, Stores};
 pub use usual::{PUBLIC_FOLDERS, USUAL_FOLDERS};
+pub use words::{Field, Words};

@@ -2,16 +2,17 @@
 
 mod cache;
 pub(crate) mod emails;
-mod fold;
+pub(crate) mod fold;
 mod keywords;
 mod marks;
 mod objects;
+mod one_text;
 mod order;
 mod references;
 mod search;
 mod shelf;
 mod subject;
-mod text;
+pub(crate) mod text;
 pub(crate) mod texts;
 mod thread;
 
@@ -32,7 +33,9 @@ pub(crate) use keywords::keywords;
 use marks::Marks;
 pub(crate) use objects::{object_changes, object_folder, object_folders, objects, properties};
 pub(crate) use order::{sorted, texts_of as texts_of_order, texts_of_threads, threaded};
-pub(crate) use search::{Candidates, candidates, examine, open_item, prepared, texts_of};
+pub(crate) use search::{
+    Candidates, candidates, examine, open_item, pieces_of, prepared, texts_of,
+};
 pub(crate) use shelf::Shelf;
 pub(crate) use texts::{Columns, Texts};
 

@@ -10,6 +10,7 @@ mod search;
 mod structures;
 mod sweep;
 mod totals;
+mod words;
 
 use std::{
     path::PathBuf,
@@ -37,11 +38,14 @@ use crate::{
     read::Memory,
     rows::MailboxRow,
     spelling,
+    words::Indexes,
 };
 pub use fetch::ReplicaState;
 pub use maintain::{Collection, Scrub};
 use structures::Renewed;
 pub use totals::Totals;
+use words::FullText;
+pub(crate) use words::Neighbours;
 
 /// Change events that a receiver may lag behind.
 pub(crate) const EVENTS: usize = 4096;
@@ -111,6 +115,7 @@ struct Inner {
     memory: Memory,
     renewed: Renewed,
     numberers: emails::Numberers,
+    words: FullText,
     /// Whose turn it is to read messages for a search: some processors are left for everything else.
     searches: Semaphore,
     env: Environment,
@@ -170,6 +175,7 @@ impl Store {
         let free = AtomicU64::new(u64::MAX);
         let folder = options.folder;
         let (id, rate, node) = (options.group, node.copy_rate().clone(), node.id());
+        let words = FullText::new(Indexes::new(&folder, bodies.clone()));
         let inner = Inner {
             id,
             node,
@@ -182,6 +188,7 @@ impl Store {
             memory: Memory::default(),
             renewed: Renewed::default(),
             numberers: emails::Numberers::default(),
+            words,
             searches,
             env,
             events,
@@ -194,6 +201,7 @@ impl Store {
         fetch::start(&store);
         maintain::start(&store);
         sweep::start(&store);
+        words::start(&store);
         Ok(store)
     }
 

@@ -22,7 +22,7 @@ use crate::{
     Call, Event, FolderChange, MailboxId, Parts, Refusal, ReplicaState, Request, RequestId,
     Response, Sorted, Store, StoreError,
     peer::{Parcels, Peers, StoreAnswer},
-    store::EVENTS,
+    store::{EVENTS, Neighbours},
 };
 use feed::Journal;
 pub use locate::Locate;
@@ -51,6 +51,7 @@ struct Inner {
     events: broadcast::Sender<Event>,
     sorted: broadcast::Sender<Sorted>,
     parcels: Parcels,
+    neighbours: Neighbours,
     /// Who answered last.
     leaders: Mutex<BTreeMap<GroupId, NodeId>>,
     /// Stores that could not be reached the last time.
@@ -76,6 +77,7 @@ impl Stores {
             events,
             sorted,
             parcels: Parcels::default(),
+            neighbours: Neighbours::default(),
             leaders: Mutex::default(),
             down: RwLock::default(),
         });
@@ -102,6 +104,7 @@ impl Stores {
         let journal = Arc::new(Journal::new(self.inner.env.random.u64()));
         let local = Local { store: store.clone(), journal: journal.clone() };
         self.inner.local.write().insert(store.id(), local);
+        self.inner.neighbours.add(&store);
         feed::follow(&self.inner, &store, journal);
         // events may have been missed until now
         let _ = self.inner.events.send(Event::Missed);

@@ -181,7 +181,7 @@ impl Bench {
             for uid in open {
                 let (item, stored) = read::open_item(&self.reader, &folder, uid)?.unwrap();
                 let message = load(&self.bodies, stored).unwrap();
-                if read::examine(query, &item, &message) {
+                if read::examine(query, &item, &message, &Default::default()) {
                     found.push((item.uid, item.modseq));
                 }
             }
@@ -204,7 +204,13 @@ impl Bench {
 
     fn find(&self, folder: &FolderRow, query: &Query) -> Result<read::Candidates, Stop> {
         let texts = self.texts(folder, read::texts_of(query))?;
-        read::candidates(&self.reader, folder, query, &mut texts.open())
+        read::candidates(
+            &self.reader,
+            folder,
+            query,
+            &mut texts.open(),
+            (&self.memory, &Default::default()),
+        )
     }
 
     /// What a search finds without reading messages.

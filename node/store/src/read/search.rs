@@ -5,9 +5,9 @@ use posthouse_message::Date;
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{
-    StoredBody,
+    Memory, StoredBody,
     fold::fold,
-    stored,
+    one_text, stored,
     text::MessageText,
     texts::{Envelope, Open, Text},
 };
@@ -15,6 +15,7 @@ use crate::{
     Flags, ModSeq, Query, Refusal, Uid, UidSet, flags,
     outcome::Stop,
     rows::{FolderRow, ItemRow, cached, signed},
+    words::InBodies,
 };
 
 /// The farthest that a clock is from UTC, and some minutes for clocks that are wrong; in seconds.
@@ -59,8 +60,24 @@ pub(crate) fn texts_of(query: &Query) -> Vec<Text> {
     }
 }
 
+/// What a prepared query looks for in bodies, as far as the full-text index is asked for it.
+pub(crate) fn pieces_of(query: &Query) -> Vec<String> {
+    let (mut pieces, mut pending) = (Vec::new(), vec![query]);
+    while let Some(query) = pending.pop().filter(|_| pieces.len() < InBodies::MAX_PIECES) {
+        match query {
+            Query::And(parts) | Query::Or(parts) => pending.extend(parts),
+            Query::Not(inner) => pending.push(inner),
+            Query::Body(piece) | Query::Text(piece) if !pieces.contains(piece) => {
+                pieces.push(piece.clone());
+            }
+            _ => {}
+        }
+    }
+    pieces
+}
+
 /// The field is that of the envelope (RFC 9051 §6.4.4).
-fn text_of(header: &str) -> Option<Text> {
+pub(super) fn text_of(header: &str) -> Option<Text> {
     match header {
         "subject" => Some(Text::Subject),
         "from" => Some(Text::From),
@@ -79,11 +96,18 @@ pub(crate) fn candidates(
     folder: &FolderRow,
     query: &Query,
     texts: &mut Open<'_>,
+    (memory, in_bodies): (&Memory, &InBodies),
 ) -> Result<Candidates, Stop> {
+    if let Some(result) = one_text::candidates(db, folder, query, texts, &memory.uids)? {
+        return Ok(result);
+    }
     let mut result = Candidates::default();
     let possible = possible(query, texts);
     let mut ask = |leaf: &Query, item: &ItemRow| match leaf {
         Query::Header(name, words) => known(texts, text_of(name)?, item.uid, words),
+        Query::Body(words) => in_bodies.has(words, item.uid),
+        // the index does not have the header
+        Query::Text(words) => in_bodies.has(words, item.uid).filter(|has| *has),
         Query::SentSince(_) | Query::SentBefore(_) => {
             let date = date_field(db, item.body).ok().flatten();
             Some(by_sender(leaf, item, date.as_deref()))
@@ -223,12 +247,14 @@ pub(crate) fn open_item(
 }
 
 /// Whether an item with this message matches a prepared query.
-pub(crate) fn examine(query: &Query, item: &ItemRow, message: &[u8]) -> bool {
+pub(crate) fn examine(query: &Query, item: &ItemRow, message: &[u8], in_bodies: &InBodies) -> bool {
     let text = MessageText::new(message);
+    let in_body =
+        |words: &str| in_bodies.has(words, item.uid).unwrap_or_else(|| text.body_contains(words));
     let mut ask = |leaf: &Query, item: &ItemRow| match leaf {
         Query::Header(name, words) => Some(text.header_contains(name, words)),
-        Query::Body(words) => Some(text.body_contains(words)),
-        Query::Text(words) => Some(text.contains(words)),
+        Query::Body(words) => Some(in_body(words)),
+        Query::Text(words) => Some(text.any_header_contains(words) || in_body(words)),
         Query::SentSince(_) | Query::SentBefore(_) => {
             Some(by_sender(leaf, item, text.field("Date").as_deref()))
         }

@@ -1,6 +1,7 @@
-//! A message as text to be searched: decoded, folded, bounded.
+//! A message as text to be searched: decoded, folded, bounded. The full-text indexes have this text: where it changes, so must
+//! their format.
 
-use std::cell::OnceCell;
+use std::{cell::OnceCell, ops::Range};
 
 use mail_parser::decoders::{
     base64::base64_decode, charsets::map::charset_decoder, html::html_to_text,
@@ -37,9 +38,9 @@ impl<'a> MessageText<'a> {
         self.body.get_or_init(|| Body::of(self.message)).contains(words)
     }
 
-    pub(super) fn contains(&self, words: &str) -> bool {
+    pub(super) fn any_header_contains(&self, words: &str) -> bool {
         let in_header = |(name, text): &(String, String)| format!("{name}: {text}").contains(words);
-        self.headers().iter().any(in_header) || self.body_contains(words)
+        self.headers().iter().any(in_header)
     }
 
     /// The text of the first field of this name, as it is written.
@@ -51,6 +52,36 @@ impl<'a> MessageText<'a> {
 
     fn headers(&self) -> &[(String, String)] {
         self.headers.get_or_init(|| fields(&Header::of(self.message)).collect())
+    }
+}
+
+/// What the full-text index has of a message.
+pub(crate) struct Searchable {
+    /// Subject, From, To, Cc and Bcc, folded.
+    pub fields: [String; 5],
+    /// Not folded. With `names` it is all that a search in the body looks at.
+    pub body: String,
+    /// Of attachments.
+    pub names: String,
+}
+
+impl Searchable {
+    pub(crate) fn of(message: &[u8]) -> Self {
+        let header = Header::of(message);
+        let fields = ["Subject", "From", "To", "Cc", "Bcc"].map(|name| {
+            let all = header.all(name).map(|field| fold(&decode_words(&header.text(&field))));
+            all.collect::<Vec<_>>().join(" ")
+        });
+        let (mut text, mut places) = (String::new(), Vec::new());
+        collect(message, &Structure::parse(message).root, &mut text, &mut places);
+        let (mut body, mut names, mut from) = (String::new(), String::new(), 0);
+        for place in places {
+            body.push_str(text.get(from..place.start).unwrap_or_default());
+            from = place.end;
+            names.push_str(text.get(place).unwrap_or_default());
+        }
+        body.push_str(text.get(from..).unwrap_or_default());
+        Self { fields, body, names }
     }
 }
 
@@ -72,7 +103,7 @@ struct Body {
 impl Body {
     fn of(message: &[u8]) -> Self {
         let mut text = String::new();
-        collect(message, &Structure::parse(message).root, &mut text);
+        collect(message, &Structure::parse(message).root, &mut text, &mut Vec::new());
         let lower = text.is_ascii().then(|| text.to_ascii_lowercase());
         Self { text, lower, folded: OnceCell::new() }
     }
@@ -88,24 +119,26 @@ impl Body {
     }
 }
 
-/// Appends the text of a part and of those in it. The depth is bounded by [`Structure::MAX_DEPTH`].
-fn collect(message: &[u8], part: &Part, text: &mut String) {
+/// Appends the text of a part and of those in it, and notes where their names are. The depth is bounded by [`Structure::MAX_DEPTH`].
+fn collect(message: &[u8], part: &Part, text: &mut String, named: &mut Vec<Range<usize>>) {
     if text.len() > MAX_TEXT {
         return;
     }
+    let start = text.len();
     for name in names(part) {
         text.push_str(&decode_words(&name));
         text.push('\n');
     }
+    named.push(start..text.len());
     if let Some(inner) = &part.message {
         let header = message.get(part.body as usize..inner.root.body as usize);
         for (name, value) in fields(&Header::whole(header.unwrap_or_default())) {
             text.extend([&name, ": ", &value, "\n"]);
         }
-        collect(message, &inner.root, text);
+        collect(message, &inner.root, text, named);
     }
     for child in &part.children {
-        collect(message, child, text);
+        collect(message, child, text, named);
     }
     if part.kind == "text" && part.children.is_empty() {
         text.push_str(&decode_part(message, part));

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use memchr::memmem;
 use parking_lot::{Mutex, MutexGuard};
 use posthouse_message::decode_words;
 use rusqlite::{Connection, params};
@@ -14,7 +15,7 @@ use super::{
     shelf::{Shelf, make_room},
 };
 use crate::{
-    BodyHash, FolderId, Structure, Uid,
+    BodyHash, FolderId, Structure, Uid, UidSet,
     bodylog::BodyLog,
     outcome::Stop,
     rows::{FolderRow, cached, signed},
@@ -141,6 +142,27 @@ impl Open<'_> {
         first
             .map(|(_, column, _)| column.rows.iter().map(|row| row.uid).collect())
             .unwrap_or_default()
+    }
+
+    /// The uids whose text has some words in it, and those of which only the message tells: in one pass over all texts.
+    pub(crate) fn with(&self, text: Text, words: &str) -> Option<(UidSet, UidSet)> {
+        let (_, column, _) =
+            self.0.iter().find(|(known, ..)| *known == text && !words.is_empty())?;
+        let finder = memmem::Finder::new(words);
+        let find = |from: usize| Some(from + finder.find(column.bytes.get(from..)?)?);
+        let (mut found, mut open, mut next) = (UidSet::default(), UidSet::default(), find(0));
+        for row in &column.rows {
+            let end = row.end as usize;
+            if next.is_some_and(|at| at + words.len() <= end) {
+                found.push(row.uid);
+            } else if !row.whole {
+                open.push(row.uid);
+            }
+            if next.is_some_and(|at| at < end) {
+                next = find(end);
+            }
+        }
+        Some((found, open))
     }
 
     /// The text, and whether it is whole; `None` if it is not known.

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     Among, AsOf, Call, Email, EmailAnswer, EmailChange, EmailQuery, EmailQuestion, Filter, Gist,
-    MailboxId, Numbering, Query, Refusal, Request, RequestId, Response, StoreError,
+    MailboxId, Numbering, Query, Refusal, Request, RequestId, Response, StoreError, Words,
     read::{
         StoredBody,
         emails::{Found, Unnumbered, View, gist, scope, texts_in, unnumbered},
@@ -133,8 +133,18 @@ impl Store {
         scope(&query.filter, &mut folders);
         for filter in texts {
             match filter {
-                Filter::Words(..) => {
-                    return Ok(Err(Refusal::Limit("words are not indexed".into())));
+                Filter::Words(..) if found.bodies.len() == Words::MAX_CONDITIONS => {
+                    let most = format!("{} conditions with words", Words::MAX_CONDITIONS);
+                    return Ok(Err(Refusal::Limit(most)));
+                }
+                Filter::Words(field, text) => {
+                    let words = Words { field: (*field).into(), text: text.clone() };
+                    let matches = match self.bodies_with(mailbox, &words).await? {
+                        Ok(matches) => matches,
+                        Err(refusal) => return Ok(Err(refusal)),
+                    };
+                    found.is_partial |= !matches.complete;
+                    found.bodies.push((filter.clone(), matches.bodies));
                 }
                 Filter::Header(name, text) => {
                     let header = Query::Header(name.to_ascii_lowercase(), text.clone());

@@ -15,6 +15,7 @@ use crate::{
     outcome::Stop,
     read::{self, Columns, StoredBody},
     rows::{FolderRow, ItemRow},
+    words::InBodies,
 };
 
 /// Messages that a search reads at once.
@@ -35,10 +36,11 @@ impl Store {
         };
         let started = self.inner.env.clock.monotonic();
         let texts = self.inner.memory.texts.of(folder, read::texts_of(&query));
-        let wanted = query.clone();
+        let in_bodies = self.in_bodies(mailbox, folder, read::pieces_of(&query)).await;
+        let (wanted, known, memory) = (query.clone(), in_bodies.clone(), self.inner.memory.clone());
         let candidates = self
             .with_texts(mailbox, folder, texts, started, move |db, folder, texts| {
-                read::candidates(db, folder, &wanted, &mut texts.open())
+                read::candidates(db, folder, &wanted, &mut texts.open(), (&memory, &known))
             })
             .await?;
         let read::Candidates { mut found, open } = match candidates {
@@ -49,7 +51,7 @@ impl Store {
             if self.inner.env.clock.monotonic().saturating_sub(started) > TIME {
                 return Ok(Err(Refusal::Limit("time of a search".into())));
             }
-            match self.search_chunk(mailbox, folder, &query, chunk.to_vec()).await? {
+            match self.search_chunk(mailbox, folder, (&query, &in_bodies), chunk.to_vec()).await? {
                 Ok(more) => found.extend(more),
                 Err(refusal) => return Ok(Err(refusal)),
             }
@@ -122,7 +124,7 @@ impl Store {
         &self,
         mailbox: MailboxId,
         folder: FolderId,
-        query: &Arc<Query>,
+        (query, in_bodies): (&Arc<Query>, &InBodies),
         uids: Vec<Uid>,
     ) -> Answered<Vec<(Uid, ModSeq)>> {
         // one after the other, in the order in which they came
@@ -140,7 +142,8 @@ impl Store {
         };
         loop {
             let (bodies, query, items) = (self.inner.bodies.clone(), query.clone(), items.clone());
-            let work = move || examine(&bodies, &query, &items);
+            let in_bodies = in_bodies.clone();
+            let work = move || examine(&bodies, &query, &in_bodies, &items);
             match self.inner.env.blocking(work).await.map_err(StoreError::Unavailable)? {
                 Ok(found) => return Ok(Ok(found)),
                 // each body is repaired for good, or the search ends here
@@ -154,12 +157,13 @@ impl Store {
 fn examine(
     bodies: &BodyLog,
     query: &Query,
+    in_bodies: &InBodies,
     items: &[(ItemRow, StoredBody)],
 ) -> Result<Vec<(Uid, ModSeq)>, (BodyHash, StoreError)> {
     let mut found = Vec::new();
     for (item, stored) in items {
         let message = load(bodies, stored.clone()).map_err(|error| (stored.hash(), error))?;
-        if read::examine(query, item, &message) {
+        if read::examine(query, item, &message, in_bodies) {
             found.push((item.uid, item.modseq));
         }
     }

@@ -1,0 +1,249 @@
+//! What people look for. Nothing that they type is syntax of the index: only terms get there, and those have no quotes.
+
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+use super::terms::{END, HEAD, Kind, pairs, push_plain, push_term, runs};
+use crate::{
+    Refusal, TextIn,
+    read::fold::{fold, fold_into},
+};
+
+/// Fewer letters than these are the beginning of a word only in subjects and people: nearly every text has such a word.
+const SHORT: usize = 3;
+/// Bytes of a text in which places are looked for.
+const MAX_TEXT: usize = 1 << 20;
+
+/// Where words are looked for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Field {
+    /// In all of the others.
+    Any,
+    /// The subject.
+    Subject,
+    /// Names and addresses of the senders.
+    From,
+    /// Those of the recipients.
+    To,
+    /// Those who get a copy.
+    Cc,
+    /// Those who get a blind copy.
+    Bcc,
+    /// The text of all parts.
+    Body,
+    /// Names of attachments.
+    FileName,
+}
+
+impl From<TextIn> for Field {
+    fn from(place: TextIn) -> Self {
+        match place {
+            TextIn::Text => Self::Any,
+            TextIn::Subject => Self::Subject,
+            TextIn::From => Self::From,
+            TextIn::To => Self::To,
+            TextIn::Cc => Self::Cc,
+            TextIn::Bcc => Self::Bcc,
+            TextIn::Body => Self::Body,
+            TextIn::FileName => Self::FileName,
+        }
+    }
+}
+
+/// Words that must all be there, each as the beginning of a word; "in quotes" whole and in a row. Case and accents do not count.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Words {
+    /// Where.
+    pub field: Field,
+    /// As it was typed. If it is blank every message matches, if it has only signs none.
+    pub text: String,
+}
+
+/// Terms in a row.
+#[derive(Debug, PartialEq, Eq)]
+struct Phrase {
+    /// With each, whether it is only the beginning of a term.
+    terms: Vec<(String, bool)>,
+    /// It ends with the beginning of a word that is [`SHORT`].
+    short: bool,
+}
+
+impl Words {
+    /// Longest text in bytes.
+    pub const MAX_BYTES: usize = 1024;
+    /// Most words.
+    pub const MAX_WORDS: usize = 64;
+    /// Most of these in one query.
+    pub const MAX_CONDITIONS: usize = 32;
+
+    /// Where any of the words are in a text, in bytes: ascending and apart. `of`: what the text is, such as [`Field::Subject`] or
+    /// [`Field::Body`]; words that are looked for elsewhere have no places in it.
+    pub fn places(&self, of: Field, text: &str) -> Vec<Range<usize>> {
+        if ![Field::Any, of].contains(&self.field) {
+            return Vec::new();
+        }
+        let (found, mut places) = (located(text), Vec::new());
+        for phrase in self.phrases().unwrap_or_default() {
+            let wanted = phrase.terms(!matches!(of, Field::Body | Field::FileName));
+            for row in found.windows(wanted.len()) {
+                let fit = row.iter().zip(&wanted).all(|((term, _), (wanted, begins))| {
+                    term == wanted || *begins && term.starts_with(wanted)
+                });
+                if let (true, Some((_, first)), Some((term, last))) = (fit, row.first(), row.last())
+                {
+                    // one character of a pair
+                    let alone = !term.contains(END)
+                        && wanted.last().is_some_and(|(wanted, _)| wanted != term);
+                    let width = text.get(last.start..).and_then(|rest| rest.chars().next());
+                    let end = width.filter(|_| alone).map(|c| last.start + c.len_utf8());
+                    places.push(first.start..end.unwrap_or(last.end));
+                }
+            }
+        }
+        places.sort_unstable_by_key(|place| place.start);
+        places.dedup_by(|next, place| {
+            let touches = next.start <= place.end;
+            if touches {
+                place.end = place.end.max(next.end);
+            }
+            touches
+        });
+        places
+    }
+
+    /// What the index is asked; empty if there is no word.
+    pub(super) fn expression(&self) -> Result<String, Refusal> {
+        let each = self.phrases()?.into_iter().map(|phrase| match self.field {
+            Field::Any => format!("({} OR {})", phrase.written(true), phrase.written(false)),
+            Field::Subject => format!("subject : {}", phrase.written(true)),
+            Field::From => format!("sender : {}", phrase.written(true)),
+            Field::To => format!("recipient : {}", phrase.written(true)),
+            Field::Cc => format!("cc : {}", phrase.written(true)),
+            Field::Bcc => format!("bcc : {}", phrase.written(true)),
+            Field::Body => format!("body : {}", phrase.written(false)),
+            Field::FileName => format!("names : {}", phrase.written(false)),
+        });
+        Ok(each.collect::<Vec<_>>().join(" AND "))
+    }
+
+    fn phrases(&self) -> Result<Vec<Phrase>, Refusal> {
+        let too_long = || Refusal::Limit("words of a search".into());
+        if self.text.len() > Self::MAX_BYTES {
+            return Err(too_long());
+        }
+        let (folded, mut phrases) = (fold(&self.text), Vec::new());
+        if runs(&folded).count() > Self::MAX_WORDS {
+            return Err(too_long());
+        }
+        let mut rest = folded.trim_start();
+        while !rest.is_empty() {
+            let (piece, whole, behind) = first_piece(rest);
+            phrases.extend(Phrase::of(piece, whole).filter(|new| !phrases.contains(new)));
+            rest = behind.trim_start();
+        }
+        Ok(phrases)
+    }
+}
+
+/// What is in quotes or ends at a space; whether its last word is whole; the rest. A quote that is open is still being typed.
+fn first_piece(text: &str) -> (&str, bool, &str) {
+    let is_quote = |c: char| matches!(c, '"' | '„' | '“' | '”' | '«' | '»');
+    let cut = |text, end: usize| {
+        let (piece, rest) = str::split_at(text, end);
+        (piece, true, rest.strip_prefix(|_: char| true).unwrap_or_default())
+    };
+    let is_escaped = |text: &str, at: usize| {
+        text.bytes().take(at).rev().take_while(|byte| *byte == b'\\').count() % 2 == 1
+    };
+    if let Some(inner) = text.strip_prefix(is_quote) {
+        let end = inner.match_indices(is_quote).find(|(at, _)| !is_escaped(inner, *at));
+        return end.map_or((inner, false, ""), |(end, _)| cut(inner, end));
+    }
+    // an apostrophe is no quote
+    if let Some(inner) = text.strip_prefix('\'')
+        && let Some(end) = inner.find("' ").or(inner.strip_suffix('\'').map(str::len))
+    {
+        return cut(inner, end);
+    }
+    let (piece, rest) = text.split_once(' ').unwrap_or((text, ""));
+    (piece, false, rest)
+}
+
+impl Phrase {
+    fn of(folded: &str, whole: bool) -> Option<Self> {
+        // `kept`: accents without a letter count only between words
+        let (mut terms, mut last, mut kept) = (Vec::new(), None, 0);
+        for run in runs(folded) {
+            if run.kind == Kind::Paired {
+                terms.extend(pairs(run.text).map(|(_, pair)| (pair.to_owned(), false)));
+            } else {
+                let mut plain = String::new();
+                push_plain(run.text, &mut plain);
+                if plain.is_empty() {
+                    terms.extend(last.map(|_| (END.to_string(), true)));
+                    continue;
+                }
+                plain.push(END);
+                terms.push((plain, true));
+            }
+            (last, kept) = (Some(run), terms.len());
+        }
+        terms.truncate(kept);
+        let (last, mut short) = (last?, false);
+        let (term, begins) = terms.last_mut()?;
+        match last.kind {
+            Kind::Word if whole => {}
+            Kind::Word => {
+                term.pop();
+                short = term.chars().count() < SHORT;
+            }
+            // in the text the run may go on
+            Kind::Paired if term == last.text => *begins = true,
+            Kind::Paired => drop(terms.pop()),
+        }
+        Some(Self { terms, short })
+    }
+
+    /// As they are looked for in subjects and people (`head`), or in the rest.
+    fn terms(&self, head: bool) -> Vec<(String, bool)> {
+        let mut terms = self.terms.clone();
+        if let Some((last, _)) = terms.last_mut().filter(|_| self.short && !head) {
+            last.push(END);
+        }
+        terms
+    }
+
+    fn written(&self, head: bool) -> String {
+        let mark = if head { HEAD } else { "" };
+        let each = self.terms(head).into_iter();
+        let each = each
+            .map(|(term, begins)| format!("\"{mark}{term}\"{}", if begins { " *" } else { "" }));
+        each.collect::<Vec<_>>().join(" + ")
+    }
+}
+
+/// The terms of a text that is not folded, with their places in it.
+fn located(text: &str) -> Vec<(String, Range<usize>)> {
+    // for each folded byte, the character that it comes from
+    let (mut folded, mut from) = (Vec::new(), Vec::new());
+    for (at, c) in text.char_indices().take_while(|(at, _)| *at < MAX_TEXT) {
+        fold_into(c.encode_utf8(&mut [0; 4]), &mut folded);
+        from.resize(folded.len(), (at, at + c.len_utf8()));
+    }
+    let place = |at: usize, piece: &str| Some(from.get(at)?.0..from.get(at + piece.len() - 1)?.1);
+    let (folded, mut found) = (String::from_utf8(folded).unwrap_or_default(), Vec::new());
+    for run in runs(&folded) {
+        if run.kind == Kind::Paired {
+            let each = pairs(run.text);
+            found.extend(
+                each.filter_map(|(at, pair)| Some((pair.to_owned(), place(run.at + at, pair)?))),
+            );
+        } else {
+            let mut term = String::new();
+            push_term(run.text, &mut term);
+            found.extend(place(run.at, run.text).map(|place| (term, place)));
+        }
+    }
+    found
+}

@@ -1,0 +1,137 @@
+//! What people find.
+
+use super::*;
+use crate::{Refusal, tests::BOB};
+use Field::*;
+
+const LETTERS: [&str; 4] = [
+    "From: Anna Berg <anna@example.net>\r\nTo: Jo <jo@example.org>\r\nCc: carl@example.org\r\n\
+     Bcc: dora@example.org\r\nSubject: =?utf-8?q?Gr=C3=BC=C3=9Fe_aus_K=C3=B6ln?=\r\n\r\n\
+     The quick brown fox meets us at noon. Invoice 42, NEAR the end.",
+    "From: ben@example.net\r\nSubject: Offer\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n\
+     --b\r\nContent-Type: text/html\r\n\r\n<p class=hidden>A brown, quick <b>caf&eacute;</b> of Anna's</p>\r\n\
+     --b\r\nContent-Type: application/pdf\r\nContent-Disposition: attachment; filename=\"budget_2027.pdf\"\r\n\
+     \r\nsealed\r\n--b--\r\n",
+    "Subject: 東京タワー\r\n\r\n我们明天去北京开会。ภาษาไทยง่าย 안녕하세요 여러분",
+    "Subject: ΟΔΟΣ\r\n\r\nПривет, Łódź! مَرْحَبًا किताब journey",
+];
+
+#[test]
+fn words_are_found_in_any_script_and_field() {
+    let mut bench = Bench::with_ada();
+    bench.append(ADA, "INBOX", &LETTERS);
+    bench.done(Request::CreateMailbox { mailbox: BOB, quota: Default::default() });
+    bench.append(BOB, "INBOX", &["Subject: private\r\n\r\nquick"]);
+    let indexes = indexes(&bench);
+    let cases: &[(Field, &str, &[Uid])] = &[
+        (Any, "quick", &[1, 2]),
+        (Any, "private", &[]),
+        (Any, "BROWN qui", &[1, 2]),
+        (Any, "uick", &[]),
+        (Any, "quick berg", &[1]),
+        (Any, "\"quick brown\"", &[1]),
+        (Any, "„brown quick“", &[2]),
+        (Any, "'quick brown' fox", &[1]),
+        (Any, "\"quick bro\"", &[]),
+        (Any, "\"quick bro", &[1]),
+        (Any, "\"quick \\\" brown\"", &[1]),
+        (Any, "anna's", &[2]),
+        (Any, "grusse koln", &[1]),
+        (Any, "\"GRÜSSE aus köln\"", &[1]),
+        (Any, "cafe", &[2]),
+        (Any, "hidden", &[]),
+        (Any, "sealed", &[]),
+        (Any, "anna", &[1, 2]),
+        (From, "anna", &[1]),
+        (From, "example.net", &[1, 2]),
+        (From, "anna@ex", &[1]),
+        (To, "jo", &[1]),
+        (To, "carl", &[]),
+        (Cc, "carl", &[1]),
+        (Bcc, "dora", &[1]),
+        (Subject, "quick", &[]),
+        (Body, "offer", &[]),
+        (Body, "anna", &[2]),
+        (Body, "budget", &[]),
+        (FileName, "2027.pdf", &[2]),
+        (Any, "budget", &[2]),
+        // one and two letters begin a word only in subjects and people
+        (Any, "jo", &[1]),
+        (Any, "jou", &[4]),
+        (Subject, "o", &[2]),
+        (Body, "qu", &[]),
+        (Any, "invoice 42 at noon", &[1]),
+        (Any, "北京", &[3]),
+        (Any, "京", &[3]),
+        (Any, "会", &[3]),
+        (Any, "明天去北京", &[3]),
+        (Any, "北明", &[]),
+        (Subject, "ﾀﾜｰ", &[3]),
+        (Any, "ไทย", &[3]),
+        (Any, "\"하세요 여러\"", &[3]),
+        (Any, "οδος прив lodz مرحبا किताब", &[4]),
+        (Any, "कताब", &[]),
+        // none of it is syntax
+        (Any, "NEAR(quick fox)", &[]),
+        (Any, "NEAR (the end)", &[1]),
+        (Any, "quick OR journey", &[]),
+        (Any, "quick NOT fox", &[]),
+        (Any, "-fox* ^quick +", &[1]),
+        (Any, "body:quick", &[]),
+        (Any, "#offer_", &[2]),
+        (Any, "*\"\0", &[]),
+        (Any, " ", &[1, 2, 3, 4]),
+    ];
+    for &(field, text, expected) in cases {
+        let found = find(&bench, &indexes, ASKING, (field, text));
+        assert_eq!(found, (expected.to_vec(), true), "{field:?} {text}");
+    }
+    for text in ["x".repeat(Words::MAX_BYTES + 1), "a-".repeat(Words::MAX_WORDS + 1)] {
+        let refused = indexes.matches(ASKING, &Words { field: Any, text });
+        assert!(matches!(refused, Err(Stop::Refused(Refusal::Limit(_)))));
+    }
+    let most: Vec<_> = (0..Words::MAX_WORDS).map(|number| format!("word{number}")).collect();
+    for text in [most.join(" "), most.join("-"), "京".repeat(Words::MAX_BYTES / 3)] {
+        assert_eq!(find(&bench, &indexes, ASKING, (Any, &text)), (vec![], true));
+    }
+}
+
+#[test]
+fn places_are_those_of_the_text_as_it_is_written() {
+    let text = "Grüße aus Ko\u{308}ln: quick, quicker. 我们去北京开会 at attic";
+    let cases: &[(Field, Field, &str, &[&str])] = &[
+        (Any, Body, "koln GRUSS", &["Grüße", "Ko\u{308}ln"]),
+        (Any, Body, "quick", &["quick", "quicker"]),
+        (Body, Body, "\"köln quick\" quick", &["Ko\u{308}ln: quick", "quicker"]),
+        (Any, Body, "北京开 我", &["我", "北京开"]),
+        (Any, Body, "at", &["at"]),
+        (Any, Subject, "at", &["at", "attic"]),
+        (From, Body, "quick", &[]),
+        (Any, Body, "uick", &[]),
+    ];
+    for &(field, of, asked, expected) in cases {
+        let places = Words { field, text: asked.into() }.places(of, text);
+        assert_eq!(places.into_iter().map(|at| &text[at]).collect::<Vec<_>>(), expected, "{asked}");
+    }
+}
+
+#[test]
+fn a_large_mailbox_answers_with_its_newest_mail_until_it_is_read() {
+    let mut bench = Bench::with_ada();
+    let all = index::FEW + 300;
+    append(&mut bench, (0..all).map(|number| format!("common number{number}")));
+    let indexes = indexes(&bench);
+    let newest = (all - index::NEWEST + 1) as Uid..=all as Uid;
+    assert_eq!(find(&bench, &indexes, ASKING, (Any, "common")), (newest.collect(), false));
+    assert_eq!(indexes.take_wanted(), Some(ADA));
+    visit(&indexes, bench.now);
+    // and after a start
+    for indexes in [&indexes, &super::indexes(&bench)] {
+        let found = find(&bench, indexes, LOOKING, (Any, "common"));
+        assert_eq!(found, ((1..=all as Uid).collect(), true));
+        assert_eq!(find(&bench, indexes, LOOKING, (Any, "\"number7\"")), (vec![8], true));
+    }
+    append(&mut bench, ["latest"]);
+    assert_eq!(find(&bench, &indexes, LOOKING, (Any, "latest")), (vec![], false));
+    assert_eq!(find(&bench, &indexes, ASKING, (Any, "latest")), (vec![all as Uid + 1], true));
+}
