@@ -12,6 +12,7 @@ import { completeStart, start } from "../shared/start";
 import { preferences, usePreferences } from "./preferences";
 import { queries } from "./queries";
 import { router } from "./routes";
+import { connect, followNews } from "./shell/connection";
 
 const SignOn = lazy(() => import("./sign-on"));
 
@@ -31,9 +32,11 @@ function Program({ theme }: { theme: ReturnType<typeof themeOf> }) {
 
 async function begin() {
   await completeStart();
+  if (start.session) connect();
   await chooseLanguage([preferences().language, ...navigator.languages, appearance().language], preferences().formats);
   queries.setQueryData(["session"], start.session);
   createRoot(document.getElementById("root")!).render(<StrictMode><Program theme={themeOf()} /></StrictMode>);
+  if (start.session) followNews();
 }
 
 void begin();

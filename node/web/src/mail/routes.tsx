@@ -1,16 +1,19 @@
 import { createRootRoute, createRoute, createRouter, lazyRouteComponent, redirect } from "@tanstack/react-router";
 
 import InboxPage from "./inbox/page";
+import { history } from "./shell/address";
+import { Failed, Missing } from "./shell/astray";
 import { Shell } from "./shell/shell";
 
 const root = createRootRoute({ component: Shell });
 const getParentRoute = () => root;
 const leads = (path: string, href: string) => createRoute({ getParentRoute, path, beforeLoad: () => { throw redirect({ href, replace: true }); } });
+// one for both paths, so that the list stays as it is when a message is opened
+const mail = createRoute({ getParentRoute, id: "inbox", component: InboxPage });
 
 // An area finds its way below its own path by itself. Types know only the routes of the administration: use `href` and `useLocation`.
 const routes = [
-  createRoute({ getParentRoute, path: "/", component: InboxPage }),
-  createRoute({ getParentRoute, path: "/mail/$", component: InboxPage }),
+  mail.addChildren(["/", "/mail/$"].map((path) => createRoute({ getParentRoute: () => mail, path }))),
   createRoute({ getParentRoute, path: "/calendar/$", component: lazyRouteComponent(() => import("./calendar/page")) }),
   createRoute({ getParentRoute, path: "/contacts/$", component: lazyRouteComponent(() => import("./contacts/page")) }),
   createRoute({ getParentRoute, path: "/tasks/$", component: lazyRouteComponent(() => import("./tasks/page")) }),
@@ -22,4 +25,4 @@ const routes = [
   leads("/sign-on", "/"),
 ];
 
-export const router = createRouter({ routeTree: root.addChildren(routes) });
+export const router = createRouter({ routeTree: root.addChildren(routes), history, defaultErrorComponent: Failed, defaultNotFoundComponent: Missing });

@@ -37,9 +37,9 @@ const CAPABILITIES: [RegExp, string][] = [
   [/^(AddressBook|ContactCard)/, "contacts"],
 ];
 
-/** What any answer may tell: the sign-on has ended; the node runs another release; the session object is another one. */
+/** What any answer may tell: the sign-on has ended; there is no answer; the node runs another release; the session object is another one. */
 export const signs = new EventTarget();
-export type Sign = "signed-off" | "release" | "session";
+export type Sign = "signed-off" | "unreachable" | "release" | "session";
 
 export function onSign(sign: Sign, listener: (value: string) => void): () => void {
   const heard = (event: Event) => listener((event as CustomEvent<string>).detail);
@@ -53,6 +53,7 @@ const tell = (sign: Sign, detail: string | null) => signs.dispatchEvent(new Cust
 export async function ask(path: string, init: RequestInit = {}): Promise<Response> {
   const response = await fetch(path, { ...init, headers: { "X-Posthouse-Request": "1", ...init.headers } }).catch((error: unknown) => {
     if (init.signal?.aborted) throw error;
+    tell("unreachable", "");
     throw new Problem(0, "unreachable", t("The server does not answer."), t("Check the connection and try again."));
   });
   const release = response.headers.get("x-posthouse-release");

@@ -1,7 +1,122 @@
-import { Outlet } from "@tanstack/react-router";
+import { Menu } from "@mantine/core";
+import { Outlet, useLocation } from "@tanstack/react-router";
+import { lazy, Suspense, useEffect, useState } from "react";
 
+import { appearance, productName } from "../../shared/appearance";
+import { plural, t } from "../../shared/language";
+import { start } from "../../shared/start";
 import { Editors } from "../compose/host";
+import { compose } from "../compose/open";
+import { onSign } from "../jmap/client";
+import { undo } from "../notices";
+import { prefer, usePreferences } from "../preferences";
+import { queries } from "../queries";
+import { history, linkTo } from "./address";
+import { Avatar } from "./avatar";
+import { Icon, type IconName } from "./icon";
+import { useKeys } from "./keys";
+import { Notices } from "./notices";
+import { signOff } from "./sign-off";
+import { announcement, headRoom, reachable, signedOff, unread } from "./state";
 
+const SignOn = lazy(() => import("../sign-on"));
+const KeyList = lazy(() => import("./key-list"));
+
+const areas = (): [IconName, string][] => [
+  ["mail", t("Mail")], ["calendar", t("Calendar")], ["contacts", t("Contacts")], ["tasks", t("Tasks")], ["notes", t("Notes")], ["settings", t("Settings")],
+];
+
+function Areas() {
+  const shown = useLocation({ select: ({ pathname }) => pathname.split("/")[1] || "mail" });
+  const count = unread.use();
+  const title = areas().find(([name]) => name === shown)?.[1];
+  useEffect(() => {
+    document.title = `${count > 0 ? `(${count}) ` : ""}${title ? `${title} – ` : ""}${productName()}`;
+  }, [count, title]);
+  return (
+    <nav className="shell-areas" aria-label={t("Areas")}>
+      {areas().map(([name, label]) => (
+        <a key={name} {...linkTo(name === "mail" ? "/" : `/${name}`)} aria-current={name === shown ? "page" : undefined}
+          aria-description={name === "mail" && count > 0 ? plural(count, "{n} unread", "{n} unread") : undefined}>
+          <span data-dot={(name === "mail" && name !== shown && count > 0) || undefined}><Icon name={name} size={22} /></span>
+          {label}
+        </a>
+      ))}
+    </nav>
+  );
+}
+
+function Person({ showKeys }: { showKeys: () => void }) {
+  const { display_name: name, mail, rights } = start.session!;
+  const { scheme } = usePreferences();
+  const isDark = scheme === "auto" ? matchMedia("(prefers-color-scheme: dark)").matches : scheme === "dark";
+  return (
+    <Menu position="bottom-end" width={260} shadow="md" withInitialFocusPlaceholder={false}>
+      <Menu.Target>
+        <button type="button" className="shell-person" aria-label={t("Menu of {name}", { name: name || mail })}><Avatar name={name} address={mail} /></button>
+      </Menu.Target>
+      <Menu.Dropdown>
+        <Menu.Label><b dir="auto">{name}</b><br />{mail}</Menu.Label>
+        <Menu.Item component="a" {...linkTo("/settings/account")}>{t("Your account")}</Menu.Item>
+        <Menu.Item onClick={() => void prefer({ scheme: isDark ? "light" : "dark" })}>{isDark ? t("Light colours") : t("Dark colours")}</Menu.Item>
+        <Menu.Item onClick={showKeys}>{t("Keys")}</Menu.Item>
+        {rights !== "none" && <Menu.Item component="a" href="/admin">{t("Administration")}</Menu.Item>}
+        {appearance().links?.map(({ label, url }) => <Menu.Item key={label + url} component="a" href={url} target="_blank" rel="noreferrer">{label}</Menu.Item>)}
+        <Menu.Divider />
+        <Menu.Item onClick={() => void signOff()}>{t("Sign off")}</Menu.Item>
+      </Menu.Dropdown>
+    </Menu>
+  );
+}
+
+function Conditions() {
+  const isReachable = reachable.use();
+  const [isOutdated, setOutdated] = useState(false);
+  useEffect(() => onSign("release", (release) => setOutdated(!!start.release && release !== start.release)), []);
+  return (
+    <div className="shell-conditions" role="status">
+      {!isReachable && <p>{t("No connection. What you change is sent when it is back.")}</p>}
+      {isReachable && isOutdated && <p>{t("There is a new release.")} <button type="button" onClick={() => location.reload()}>{t("Reload")}</button></p>}
+    </div>
+  );
+}
+
+const Announcement = () => <div className="unseen" aria-live="polite">{announcement.use()}</div>;
+
+const skip = () => (document.querySelector<HTMLElement>(".mail-rows") ?? document.querySelector("main"))?.focus();
+
+function signedOnAgain() {
+  signedOff.set(false);
+  void queries.invalidateQueries();
+}
+
+/** What stands around all areas. An area fills `main`, which has a height of its own and scrolls. */
 export function Shell() {
-  return <><Outlet /><Editors /></>;
+  const [showsKeys, setShowsKeys] = useState(false);
+  const isSignedOff = signedOff.use();
+  const go = (href: string) => () => history.push(href);
+  useKeys({
+    "?": () => setShowsKeys(true), z: () => undo(), c: () => compose({ kind: "new" }),
+    "g i": go("/"), "g d": go("/mail/drafts"), "g t": go("/mail/sent"), "g a": go("/mail/archive"), "g c": go("/contacts"), "g l": go("/calendar"), "g k": go("/tasks"),
+  });
+  return (
+    <div className="shell">
+      <header className="shell-head">
+        <button type="button" className="shell-skip" onClick={skip}>{t("Skip to the content")}</button>
+        <a className="shell-brand" {...linkTo("/")} aria-label={productName()}>
+          <img src={appearance().logo || "/icon.svg"} alt="" /><span dir="auto">{productName()}</span>
+        </a>
+        <div className="shell-room" ref={headRoom.set} />
+        <Person showKeys={() => setShowsKeys(true)} />
+      </header>
+      <Conditions />
+      <Areas />
+      <main className="shell-main" tabIndex={-1}><Outlet /></main>
+      <Editors />
+      <Notices />
+      <Announcement />
+      <Suspense>{showsKeys && <KeyList onClose={() => setShowsKeys(false)} />}</Suspense>
+      <Suspense>{isSignedOff && <SignOn again done={signedOnAgain} />}</Suspense>
+    </div>
+  );
 }

@@ -1,0 +1,126 @@
+import "../more-styles";
+
+import { Button, Combobox, Group, Modal, NativeSelect, Paper, Stack, Text, TextInput, useCombobox } from "@mantine/core";
+import { useDebouncedValue } from "@mantine/hooks";
+import { keepPreviousData, useMutation, useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { t } from "../../shared/language";
+import { ProblemAlert } from "../../shared/parts/feedback";
+import { call, calls, from, type Got, type Queried } from "../jmap/client";
+import { ownAccount } from "../jmap/session";
+
+export type Level = "busy" | "read" | "write" | "manage";
+/** What each principal may do. */
+export type Shares = Record<string, Level>;
+
+interface Principal { id: string; name: string; email: string | null; type: string }
+
+const properties = ["name", "email", "type"];
+const words = (): Record<Level, string> => ({ busy: t("Sees busy times"), read: t("Reads"), write: t("Reads and changes"), manage: t("Manages and shares") });
+
+function Finder({ without, choose }: { without: string[]; choose: (principal: Principal) => void }) {
+  const [text, setText] = useState("");
+  const [asked] = useDebouncedValue(text.trim(), 120);
+  const combobox = useCombobox();
+  const found = useQuery({
+    queryKey: ["principals", asked],
+    queryFn: async () => (await calls<[Queried, Got<Principal>]>([
+      ["Principal/query", { filter: { text: asked }, limit: 20 }],
+      ["Principal/get", { "#ids": from(0, "Principal/query", "/ids"), properties }],
+    ]))[1].list,
+    enabled: asked !== "",
+    placeholderData: keepPreviousData,
+  });
+  // outside contacts and rooms do not sign on
+  const offered = (found.data ?? []).filter(({ id, type }) => !without.includes(id) && ["individual", "group"].includes(type));
+  const take = (id: string) => {
+    choose(offered.find((one) => one.id === id)!);
+    setText("");
+    combobox.closeDropdown();
+  };
+  return (
+    <Combobox store={combobox} onOptionSubmit={take}>
+      <Combobox.Target withExpandedAttribute>
+        <TextInput label={t("Share with")} description={t("Name or address of a colleague or a group")} value={text} data-autofocus
+          autoCapitalize="none" spellCheck={false} error={found.error?.message} onBlur={() => combobox.closeDropdown()}
+          onChange={(event) => {
+            setText(event.currentTarget.value);
+            combobox.resetSelectedOption();
+            if (event.currentTarget.value.trim()) combobox.openDropdown();
+            else combobox.closeDropdown();
+          }}
+          onKeyDown={(event) => {
+            const isSettled = asked !== "" && asked === text.trim() && !found.isPlaceholderData;
+            if (event.key === "Enter" && isSettled && offered.length === 1 && combobox.getSelectedOptionIndex() < 0) take(offered[0].id);
+          }} />
+      </Combobox.Target>
+      <Combobox.Dropdown hidden={!found.data}>
+        <Combobox.Options aria-label={t("Share with")} mah={260} style={{ overflowY: "auto" }}>
+          {offered.map(({ id, name, email }) => <Combobox.Option key={id} value={id}><bdi>{name}</bdi> <Text span size="xs">{email}</Text></Combobox.Option>)}
+        </Combobox.Options>
+        {offered.length === 0 && <Combobox.Empty>{t("Nobody else has this name.")}</Combobox.Empty>}
+      </Combobox.Dropdown>
+    </Combobox>
+  );
+}
+
+interface Props {
+  /** Of the folder, calendar or address book. */
+  name: string;
+  /** Whose it is; one's own if left out. */
+  accountId?: string;
+  /** Those that this kind of folder has; `busy` is for calendars. */
+  levels: Level[];
+  shares: Shares;
+  /** Stores all of them. What it fails with is shown. */
+  save: (shares: Shares) => Promise<unknown>;
+  onClose: () => void;
+}
+
+/** Who else sees a folder of any kind. Each change is stored at once. */
+export default function SharingDialog({ name, accountId = ownAccount(), levels, shares: first, save, onClose }: Props) {
+  const [stored, setStored] = useState(first);
+  const [chosen, setChosen] = useState<Principal[]>([]);
+  const [ids] = useState(Object.keys(first));
+  const known = useQuery({
+    queryKey: ["principals", ids],
+    queryFn: async () => (await call<Got<Principal>>("Principal/get", { ids, properties })).list,
+    enabled: ids.length > 0,
+  });
+  const change = useMutation({ mutationFn: save, onSuccess: (_, shares) => setStored(shares), scope: { id: "sharing" }, networkMode: "always" });
+  const shares = change.isPending ? change.variables : stored;
+  const add = (principal: Principal) => {
+    setChosen([...chosen, principal]);
+    change.mutate({ ...shares, [principal.id]: "read" });
+  };
+  return (
+    <Modal opened onClose={onClose} title={t("Share “{name}”", { name })} size="lg" closeButtonProps={{ "aria-label": t("Close") }}>
+      <Stack>
+        <Finder without={[accountId, ...Object.keys(shares)]} choose={add} />
+        {Object.keys(shares).length === 0 && <Text size="sm" c="dimmed">{t("It is shared with nobody.")}</Text>}
+        <Stack gap="xs" role="list" aria-label={t("Shared with")} aria-busy={change.isPending}>
+          {Object.entries(shares).map(([id, level]) => {
+            const who = [...chosen, ...(known.data ?? [])].find((one) => one.id === id);
+            const called = who?.name ?? (known.isPending ? "…" : t("Unknown"));
+            return (
+              <Paper key={id} withBorder p="xs" role="listitem">
+                <Group justify="space-between" gap="xs">
+                  <div style={{ overflowWrap: "anywhere" }}><Text size="sm" fw={500}><bdi>{called}</bdi></Text><Text size="xs" c="dimmed">{who?.email}</Text></div>
+                  <Group gap="xs">
+                    <NativeSelect aria-label={t("What {name} may do", { name: called })} value={level} data={levels.map((value) => ({ value, label: words()[value] }))}
+                      onChange={(event) => change.mutate({ ...shares, [id]: event.currentTarget.value as Level })} />
+                    <Button variant="default" aria-label={t("Remove {name}", { name: called })}
+                      onClick={() => change.mutate(Object.fromEntries(Object.entries(shares).filter(([other]) => other !== id)))}>{t("Remove")}</Button>
+                  </Group>
+                </Group>
+              </Paper>
+            );
+          })}
+        </Stack>
+        <ProblemAlert error={change.error ?? known.error} />
+        <Group justify="flex-end"><Button onClick={onClose} loading={change.isPending}>{t("Done")}</Button></Group>
+      </Stack>
+    </Modal>
+  );
+}
