@@ -1,5 +1,145 @@
-import "../more-styles";
+import "./calendar.css";
+
+import { Button, NativeSelect, SegmentedControl } from "@mantine/core";
+import { useDebouncedValue } from "@mantine/hooks";
+import { lazy, Suspense, useEffect, useMemo, useRef, useState } from "react";
+
+import { t } from "../../shared/language";
+import { useFolders } from "../groupware/folders";
+import { focusSearch, Frame, Search } from "../groupware/frame";
+import { Failure, usePath, usePhone } from "../groupware/parts";
+import { attempt } from "../groupware/records";
+import { timeZone, usePreferences } from "../preferences";
+import { Tool } from "../shell/icon";
+import { useKeys } from "../shell/keys";
+import { moveEvent, removeEvent, type Scope, subjectOf } from "./changes";
+import { Details, Which } from "./details";
+import type { Editing } from "./draft";
+import { hasGuests, MOST_FOUND, type Shown, useEvents } from "./events";
+import { type Actions, useGestures } from "./gestures";
+import { Hours, List, Month } from "./grids";
+import { SmallMonth } from "./small-month";
+import { at, type Day, daysOf, knownZone, localOf, parseDay, step, type Times, timingOf, today, type View } from "./time";
+import { daysText, dayText, whenText } from "./words";
+
+const editor = () => import("./editor");
+const Editor = lazy(editor);
+
+type Open =
+  | { what: "details"; shown: Shown }
+  | { what: "editor"; editing: Editing }
+  | { what: "which"; shown: Shown; removes?: boolean; then: (scope: Scope) => Promise<unknown> };
+
+const VIEWS: View[] = ["day", "week", "month", "list"];
+
+function titleOf(view: View, day: Day, days: Day[], isShort: boolean): string {
+  const month = isShort ? "short" : "long";
+  if (view === "month") return dayText(day, { month, year: "numeric" });
+  return daysText(days[0], days[days.length - 1], { weekday: view === "day" ? month : undefined, day: "numeric", month, year: isShort ? undefined : "numeric" });
+}
+
+/** An event that has moved is another element: the focus follows it there, or stays in the calendar if it is gone. */
+function useFocusOn(isFree: boolean, events: Shown[]) {
+  const wanted = useRef<string>(undefined);
+  const area = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (!isFree || !wanted.current || ![document.body, area.current].includes(document.activeElement as HTMLElement)) return;
+    (area.current?.querySelector<HTMLElement>(`[data-key="${CSS.escape(wanted.current)}"]`) ?? area.current)?.focus({ preventScroll: true });
+  }, [isFree, events]);
+  return { area, follow: (shown?: Shown) => void (wanted.current = shown?.key) };
+}
 
 export default function CalendarPage() {
-  return null;
+  const { firstDay } = usePreferences();
+  const zone = knownZone(timeZone()) ?? "UTC";
+  const isPhone = usePhone();
+  const [[viewPart, dayPart], go] = usePath("calendar");
+  const view = VIEWS.find((one) => one === viewPart) ?? (isPhone ? "day" : "week");
+  const day = useMemo(() => parseDay(dayPart) ?? today(zone), [dayPart, zone]);
+  const days = useMemo(() => daysOf(view, day, firstDay), [view, day, firstDay]);
+  const [typed, setTyped] = useState("");
+  const [settled] = useDebouncedValue(typed.trim(), 200);
+  const text = typed && settled;
+  const { folders: calendars, ...folders } = useFolders("Calendar");
+  const { events, error, refetch, isLoading } = useEvents(calendars, text ? { text } : { first: days[0], last: days[days.length - 1] }, zone);
+  const [open, setOpen] = useState<Open>();
+  const { area, follow } = useFocusOn(!open, events);
+  const close = () => setOpen(undefined);
+  const goTo = (to: View, date: Day) => { setTyped(""); follow(); go([to, date.toString()]); };
+  useEffect(() => {
+    // after the grid, but before somebody types a title into a form that is not there yet
+    if (!isLoading) editor().catch(() => undefined);
+  }, [isLoading]);
+
+  const writable = calendars?.filter((calendar) => calendar.mayWrite) ?? [];
+  const usual = writable.find((calendar) => calendar.isOwn && calendar.isVisible !== false) ?? writable[0];
+  const withScope = (shown: Shown, then: (scope: Scope) => Promise<unknown>, removes?: boolean) => {
+    follow(shown);
+    if (shown.event.baseEventId || (removes && (hasGuests(shown.event) || shown.event.recurrenceRule))) setOpen({ what: "which", shown, then, removes });
+    else attempt(then("one"));
+  };
+  const actions: Actions = {
+    make: (times) => { follow(); if (usual) setOpen({ what: "editor", editing: { calendar: usual, event: timingOf(times, zone, zone) } }); },
+    open: (shown) => { follow(shown); setOpen({ what: "details", shown }); },
+    move(shown, times) {
+      if (!times.start.equals(shown.start) || !times.end.equals(shown.end)) withScope(shown, async (scope) => { close(); attempt(moveEvent(shown, times, scope, zone)); });
+    },
+    remove: (shown) => withScope(shown, async (scope) => { close(); attempt(removeEvent(shown.event, scope)); }, true),
+    showDay: (date) => goTo("day", date),
+  };
+  const gestures = useGestures(actions);
+  const edit = (shown: Shown) => withScope(shown, async (scope) => {
+    const subject = await subjectOf(shown.event, scope);
+    setOpen({ what: "editor", editing: { calendar: shown.calendar, event: subject.event, subject } });
+  });
+  const copy = ({ calendar, event: { title, description, locations, alerts, privacy, freeBusyStatus, start, duration, timeZone, showWithoutTime } }: Shown) => {
+    const event = { title, description, locations, alerts, privacy, freeBusyStatus, start, duration, timeZone, showWithoutTime };
+    setOpen({ what: "editor", editing: { calendar: calendar.mayWrite ? calendar : usual, event } });
+  };
+  const nextHour = (): Times => {
+    const start = at(day, (day.equals(today(zone)) ? Math.min(23, localOf(Date.now(), zone).hour + 1) : 9) * 60);
+    return { start, end: start.add({ hours: 1 }), allDay: false };
+  };
+  const add = () => actions.make(nextHour());
+  const turn = (by: number) => () => goTo(view, step(view, day, by));
+  useKeys({
+    n: add, t: () => goTo(view, today(zone)), j: turn(1), k: turn(-1), "/": focusSearch,
+    d: () => goTo("day", day), w: () => goTo("week", day), m: () => goTo("month", day), l: () => goTo("list", day),
+  });
+
+  const views = [t("Day"), t("Week"), t("Month"), t("List")].map((label, place) => ({ value: VIEWS[place], label }));
+  const title = text ? t("Events with “{text}”", { text }) : titleOf(view, day, days, isPhone);
+  const bar = (
+    <>
+      <Button variant="default" className="cal-second" px="sm" onClick={() => goTo(view, today(zone))}>{t("Today")}</Button>
+      <span className="cal-turn"><Tool icon="previous" label={t("Earlier")} onClick={turn(-1)} /><Tool icon="next" label={t("Later")} onClick={turn(1)} /></span>
+      <h1 aria-live="polite">{title}</h1>
+      <span className="cal-break" />
+      <Search label={t("Search events")} value={typed} onChange={setTyped} />
+      {isPhone
+        ? <NativeSelect className="cal-second" aria-label={t("View|of the calendar")} data={views} value={view} onChange={(event) => goTo(event.target.value as View, day)} />
+        : <SegmentedControl aria-label={t("View|of the calendar")} data={views} value={view} onChange={(to) => goTo(to as View, day)} />}
+    </>
+  );
+  const shared = { days, day, events, zone, actions, gestures };
+  const detailed = open?.what === "details" && (events.find(({ key }) => key === open.shown.key) ?? open.shown);
+  return (
+    <Frame type="Calendar" folders={calendars} bar={bar} add={usual && { label: t("New event"), run: add }}
+      side={<SmallMonth day={day} today={today(zone)} firstDay={firstDay} onChoose={(date) => goTo(view, date)} />}>
+      <Failure error={folders.error ?? error} again={folders.error ? folders.refetch : refetch} />
+      <div ref={area} className="cal-area" role="region" aria-label={t("Events")} aria-busy={isLoading} tabIndex={-1}>
+        {text ? <List events={isLoading ? [] : events} actions={actions} empty={isLoading ? undefined : t("No event has these words.")} />
+          : view === "list" ? <List days={days} events={events} actions={actions} empty={isLoading ? undefined : t("No events in these days.")} />
+          : view === "month" ? <Month {...shared} /> : <Hours {...shared} />}
+        {text && events.length >= MOST_FOUND && <p className="cal-foot">{t("These are the latest. More words find earlier ones.")}</p>}
+        <div role="status" className={gestures.ghost?.byKeys ? "cal-going" : "unseen"}>
+          {gestures.ghost?.byKeys && t("{when}. Enter saves, Escape cancels.", { when: whenText(gestures.ghost.times) })}
+        </div>
+        <span id="cal-how" hidden>{t("Shift and the arrows move it; with Ctrl they change its end.")}</span>
+      </div>
+      {detailed && <Details shown={detailed} zone={zone} actions={actions} onEdit={() => edit(detailed)} onCopy={usual && (() => copy(detailed))} onClose={close} />}
+      {open?.what === "which" && <Which {...open} onClose={close} />}
+      {open?.what === "editor" && <Suspense><Editor editing={open.editing} calendars={calendars ?? []} zone={zone} onClose={close} /></Suspense>}
+    </Frame>
+  );
 }

@@ -1,0 +1,101 @@
+// When colleagues and rooms have time, on the day of the event.
+import { Button, Text } from "@mantine/core";
+import { useQueries } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { locale, t } from "../../shared/language";
+import { findPage, FRESH, type Keyed } from "../groupware/records";
+import { call } from "../jmap/client";
+import { ownAccount } from "../jmap/session";
+import { addressOf, type CalendarEvent, EVENT, nameOf, type Participant } from "./events";
+import type { Principal } from "./guests";
+import { firstFree, type Span } from "./layout";
+import { at, type Day, instantOf, type Local, localOf, minuteOf, type Times, timesIn, utcText } from "./time";
+import { hoursText, hourText } from "./words";
+
+/** Free time is looked for in so many days, between these hours, from Monday to Friday. */
+const DAYS = 28;
+const [OPENS, CLOSES] = [8, 18];
+const QUARTER = 15 * 60_000;
+const MOST_PEOPLE = 30;
+
+interface Busy extends Span { status: string }
+
+/** `null`: nothing is known, as of people outside. */
+async function busyTimes(email: string, day: Day, zone: string, signal: AbortSignal): Promise<Busy[] | null> {
+  const { list } = await findPage<Principal>("Principal", ownAccount(), { filter: { email }, limit: 20 }, {}, signal);
+  const principal = list.find((one) => one.email?.toLowerCase() === email);
+  if (!principal || ["other", "group"].includes(principal.type)) return null;
+  const [utcStart, utcEnd] = [day, day.add({ days: DAYS })].map((one) => utcText(instantOf(one, zone)));
+  const answer = await call<{ list: { utcStart: string; utcEnd: string; busyStatus: string }[] }>("Principal/getAvailability", { id: principal.id, utcStart, utcEnd }, { signal });
+  return answer.list.map((busy) => ({ from: Date.parse(busy.utcStart), to: Date.parse(busy.utcEnd), status: busy.busyStatus }));
+}
+
+const without = (busy: Busy, own: Span): Busy[] =>
+  [{ ...busy, to: Math.min(busy.to, own.from) }, { ...busy, from: Math.max(busy.from, own.to) }].filter(({ from, to }) => from < to);
+
+interface Props { participants: Keyed<Participant>; times: Times; zone: string; stored?: CalendarEvent; onChoose: (start: Local) => void }
+
+export function Availability({ participants, times, zone, stored, onChoose }: Props) {
+  const people = Object.values(participants).slice(0, MOST_PEOPLE);
+  const day = times.start.toPlainDate();
+  const answers = useQueries({
+    queries: people.map(({ calendarAddress }) => ({
+      queryKey: [EVENT, "busy", addressOf(calendarAddress), day.toString(), zone],
+      queryFn: ({ signal }: { signal: AbortSignal }) => busyTimes(addressOf(calendarAddress), day, zone, signal),
+      ...FRESH, enabled: day.year > 1900,
+    })),
+  });
+  const [searched, setSearched] = useState<Times["start"]>();
+  const wanted = { from: instantOf(times.start, zone), to: instantOf(times.end, zone) };
+  const rows = people.map((one, place) => {
+    // the event is not in its own way
+    const hasIt = stored && (one.roles?.owner || Object.values(stored.participants ?? {}).some((other) => other.calendarAddress === one.calendarAddress && other.participationStatus !== "declined"));
+    const busy = answers[place].data?.flatMap((span) => (hasIt ? without(span, timesIn(stored, zone)) : [span]));
+    return { one, busy, isTaken: busy?.some(({ from, to }) => from < wanted.to && to > wanted.from), isPending: answers[place].isPending };
+  });
+  const next = () => {
+    const days = Array.from({ length: DAYS }, (_, days) => day.add({ days })).filter((one) => one.dayOfWeek <= 5);
+    const open = days.map((one) => ({ from: instantOf(at(one, OPENS * 60), zone), to: instantOf(at(one, CLOSES * 60), zone) }));
+    const taken = rows.flatMap(({ one, busy }) => (one.roles?.optional ? [] : (busy ?? [])));
+    const found = firstFree(taken, open, wanted.from + QUARTER, wanted.to - wanted.from, QUARTER);
+    if (found === undefined) setSearched(times.start);
+    else onChoose(localOf(found, zone));
+  };
+
+  const firstHour = times.allDay ? OPENS - 1 : Math.min(OPENS - 1, times.start.hour);
+  const lastHour = times.allDay ? CLOSES + 1 : day.equals(times.end.toPlainDate()) ? Math.max(CLOSES + 1, Math.ceil(minuteOf(times.end) / 60)) : 24;
+  const [left, right] = [firstHour, lastHour].map((hour) => instantOf(at(day, hour * 60), zone));
+  const share = (time: number) => (Math.min(Math.max(time, left), right) - left) / (right - left) * 100;
+  const place = ({ from, to }: Span) => ({ insetInlineStart: `${share(from)}%`, inlineSize: `${share(to) - share(from)}%` });
+  const inWords = (busy: Busy[]) => busy.map(({ from, to }) => hoursText({ start: localOf(from, zone), end: localOf(to, zone), allDay: false })).join(", ");
+  const taken = rows.filter(({ isTaken }) => isTaken).map(({ one }) => nameOf(one));
+  const isPending = rows.some((row) => row.isPending);
+  const verdict = searched?.equals(times.start) ? t("There is no time for all in the next four weeks.")
+    : taken.length > 0 ? t("Busy then: {names}", { names: new Intl.ListFormat(locale).format(taken) })
+    : isPending ? "" : rows.every(({ busy }) => busy) && people.length === Object.keys(participants).length ? t("All have time.") : t("Nobody is known to be busy.");
+  return (
+    <div className="cal-availability" role="group" aria-label={t("Who has time")}>
+      <span />
+      <div className="cal-scale" aria-hidden>
+        {[8, 11, 14, 17].map((hour) => <span key={hour} style={{ insetInlineStart: `${share(instantOf(at(day, hour * 60), zone))}%` }}>{hourText(hour)}</span>)}
+      </div>
+      {rows.map(({ one, busy, isPending }) => {
+        const shown = busy?.filter(({ from, to }) => from < right && to > left);
+        const words = !shown ? t("not known") : shown.length > 0 ? t("busy {times}", { times: inWords(shown) }) : t("free");
+        return [
+          <span key={one.calendarAddress} className="gw-cut" dir="auto" aria-hidden>{nameOf(one)}</span>,
+          <div key={`${one.calendarAddress} `} className="cal-strip" role="img" aria-label={`${nameOf(one)}: ${words}`} title={words}>
+            {shown?.map((span, at) => <span key={at} data-status={span.status} style={place(span)} />)}
+            {!busy && !isPending && <small>{words}</small>}
+            <i style={place(wanted)} />
+          </div>,
+        ];
+      })}
+      <div className="cal-verdict">
+        <Text size="sm" role="status" c={taken.length > 0 ? "var(--mantine-color-error)" : undefined}>{verdict}</Text>
+        {!times.allDay && <Button size="xs" variant="default" onClick={() => isPending || next()} aria-disabled={isPending}>{t("Next free time")}</Button>}
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,165 @@
+// Changes of events: of one date, of a series from a date on, or of all of it. Each says how it is taken back.
+import { Temporal } from "temporal-polyfill";
+
+import { t } from "../../shared/language";
+import { changing, create, destroy, difference, getOne, inverse, isSame, orNull, type Patch, update } from "../groupware/records";
+import { notify } from "../notices";
+import { type Answer, type CalendarEvent, datesBetween, EVENT, hasGuests, type Shown } from "./events";
+import { type Rule, ruleMoved } from "./rule";
+import { isBefore, type Local, localText, type Times, timingOf } from "./time";
+
+export type Scope = "one" | "following" | "all";
+type Undo = () => Promise<unknown>;
+
+const TELL = { sendSchedulingMessages: true };
+const local = (text: string) => Temporal.PlainDateTime.from(text);
+const patch = ({ accountId, id }: CalendarEvent, changes: Patch) => update(EVENT, accountId, id, changes, TELL);
+
+export const seriesOf = async ({ accountId, id, baseEventId }: CalendarEvent) =>
+  ({ ...(await getOne<CalendarEvent>(EVENT, accountId, baseEventId ?? id)), accountId });
+
+function done(text: string, undo?: Undo) {
+  notify({ text, undo: undo && (() => changing(EVENT, undo)) });
+}
+
+/** What a change is made to. With `before`, `event` is not stored yet: it is the rest of that series from one of its dates on. */
+export interface Subject {
+  event: CalendarEvent;
+  before?: CalendarEvent;
+}
+
+const overrides = (event: CalendarEvent, keep: (date: string, override: Patch) => boolean) =>
+  orNull(Object.fromEntries(Object.entries(event.recurrenceOverrides ?? {}).filter(([date, override]) => keep(date, override))));
+
+/** How many dates the rule makes before one of them: also those that were removed or moved count. */
+async function datesBefore(series: CalendarEvent, date: string): Promise<number> {
+  const dates = new Set(Object.keys(series.recurrenceOverrides ?? {}));
+  for (let from = local(series.start).subtract({ days: 1 }); isBefore(from, local(date)); from = from.add({ days: 360 })) {
+    const found = await datesBetween(series.accountId, from, from.add({ days: 360 }), series.timeZone ?? "Etc/UTC", { uid: series.uid });
+    for (const one of found) if (one.baseEventId === series.id) dates.add(one.recurrenceId!);
+  }
+  return [...dates].filter((one) => one < date).length;
+}
+
+export async function subjectOf(event: CalendarEvent, scope: Scope): Promise<Subject> {
+  if (scope === "one" || !event.baseEventId) return { event };
+  const [series, date] = [await seriesOf(event), event.recurrenceId!];
+  if (scope === "all" || date <= series.start) return { event: series };
+  const rule = series.recurrenceRule;
+  const recurrenceRule = rule?.count ? { ...rule, count: Math.max(1, rule.count - (await datesBefore(series, date))) } : rule;
+  return { before: series, event: { ...series, start: date, recurrenceRule, recurrenceOverrides: overrides(series, (one) => one >= date) } };
+}
+
+async function patched(event: CalendarEvent, changes: Patch): Promise<Undo> {
+  await patch(event, changes);
+  return () => patch(event, inverse(event, changes));
+}
+
+/** Ends a series before one of its dates. */
+function cut(series: CalendarEvent, date: string): Promise<Undo> {
+  const { count: _, ...rule } = series.recurrenceRule ?? {};
+  const isOften = ["hourly", "minutely", "secondly"].includes(series.recurrenceRule?.frequency ?? "") || "byHour" in rule;
+  const until = localText((isOften ? local(date) : local(date).withPlainTime()).subtract({ seconds: 1 }));
+  const changes = { recurrenceRule: series.recurrenceRule && { ...rule, until }, recurrenceOverrides: overrides(series, (one) => one < date) };
+  return patched(series, difference({ ...series }, changes));
+}
+
+const pattern = (rule?: Rule | null) => rule && { ...rule, until: undefined, count: undefined };
+
+/** Exceptions are known by the date that they replace. They go along with the series, or would be dates of their own. */
+function withExceptions(event: CalendarEvent, changes: Patch): Patch {
+  if (!event.recurrenceOverrides || !("start" in changes || "recurrenceRule" in changes)) return changes;
+  const after = { ...event, ...changes } as CalendarEvent;
+  if (event.recurrenceRule && !after.recurrenceRule) return { ...changes, recurrenceOverrides: null };
+  const [from, to] = [local(event.start), local(after.start)];
+  const goesAlong = (rule: Rule) => ruleMoved(rule, from.toPlainDate(), to.toPlainDate());
+  const keepsDays = from.toPlainDate().equals(to.toPlainDate());
+  const isEven = keepsDays || ["daily", "weekly", undefined].includes(event.recurrenceRule?.frequency);
+  const isKept = isEven && [event.recurrenceRule, event.recurrenceRule && goesAlong(event.recurrenceRule)].some((rule) => isSame(pattern(rule), pattern(after.recurrenceRule)));
+  const until = after.recurrenceRule?.until;
+  const entries = Object.entries(event.recurrenceOverrides)
+    .map(([date, override]) => {
+      const { start, ...rest } = override;
+      return [localText(local(date).add(from.until(to))), start === date ? rest : override] as const;
+    })
+    .filter(([date, override]) => (isKept || (override.excluded && keepsDays)) && !(until && date > until));
+  return { ...changes, recurrenceOverrides: orNull(Object.fromEntries(entries)) };
+}
+
+async function store({ event, before }: Subject, wanted: Patch): Promise<Undo> {
+  const changes = withExceptions(event, wanted);
+  if (!before) return patched(event, changes);
+  // the old series lets go of its rooms before the new one asks for them
+  const mend = await cut(before, event.start);
+  try {
+    const id = await create(EVENT, event.accountId, { ...asked(event), ...changes, uid: null, sequence: null }, TELL);
+    return () => destroy(EVENT, event.accountId, id, TELL).then(mend);
+  } catch (error) {
+    await mend();
+    throw error;
+  }
+}
+
+/** For a new series all are asked again. */
+function asked(event: CalendarEvent): CalendarEvent {
+  const entries = Object.entries(event.participants ?? {}).map(([key, one]) => [key, one.roles?.owner ? one : { ...one, participationStatus: "needs-action" }]);
+  return { ...event, participants: orNull(Object.fromEntries(entries)) };
+}
+
+export async function addEvent(accountId: string, event: Patch) {
+  const id = await changing(EVENT, () => create(EVENT, accountId, { "@type": "Event", ...event }, TELL));
+  done(hasGuests(event) ? t("The invitations are on their way.") : t("The event is saved."), () => destroy(EVENT, accountId, id, TELL));
+}
+
+export async function changeEvent(subject: Subject, changes: Patch) {
+  if (Object.keys(changes).length > 0) done(t("The event is saved."), await changing(EVENT, () => store(subject, changes)));
+}
+
+/** The same move for a series as for one of its dates, by the clock of the event's own zone. */
+function seriesMoved(series: CalendarEvent, date: CalendarEvent, to: Local, duration: string): Patch {
+  const start = local(series.start).add(local(date.start).until(to));
+  const rule = series.recurrenceRule && ruleMoved(series.recurrenceRule, local(series.start).toPlainDate(), start.toPlainDate());
+  if (series.recurrenceRule && !rule) throw new Error(t("This series repeats by a rule of another program. Move single dates, or choose a new rule in the editor."));
+  return { start: localText(start), recurrenceRule: rule, ...(duration !== date.duration && { duration }) };
+}
+
+export async function moveEvent({ event, start, end }: Shown, times: Times, scope: Scope, zone: string) {
+  const timing = timingOf(times, zone, event.timeZone ?? null);
+  const own = { start: timing.start, duration: timing.duration! };
+  const action = async () => {
+    const subject = await subjectOf(event, scope);
+    if (subject.event === event) return store(subject, difference({ ...event }, own));
+    // a date that is an exception already goes where it was dropped, too
+    const exception = subject.event.recurrenceOverrides?.[event.recurrenceId!];
+    const changes = difference({ ...subject.event }, seriesMoved(subject.event, event, local(own.start), own.duration));
+    if (!exception?.start && !exception?.duration) return store(subject, changes);
+    const recurrenceOverrides = { ...subject.event.recurrenceOverrides, [event.recurrenceId!]: { ...exception, ...own } };
+    await store({ ...subject, event: { ...subject.event, recurrenceOverrides } }, { recurrenceOverrides, ...changes });
+    return undefined;
+  };
+  const shown = (list: CalendarEvent[]) => list.map((one) => (one.id === event.id && one.accountId === event.accountId ? { ...one, ...own } : one));
+  if (!times.start.equals(start) || !times.end.equals(end)) done(t("The event is moved."), await changing(EVENT, action, shown));
+}
+
+export async function removeEvent(event: CalendarEvent, scope: Scope) {
+  const { accountId } = event;
+  const action = async (): Promise<Undo> => {
+    const { event: subject, before } = await subjectOf(event, scope);
+    if (before) return cut(before, subject.start);
+    const whole = await seriesOf(subject);
+    await destroy(EVENT, accountId, subject.id, TELL);
+    if (subject.baseEventId) return () => patch(whole, { recurrenceOverrides: whole.recurrenceOverrides ?? null });
+    return () => create(EVENT, accountId, whole);
+  };
+  const goes = (one: CalendarEvent) => one.accountId === accountId && (one.id === event.id
+    || (scope !== "one" && !!event.baseEventId && one.baseEventId === event.baseEventId && (scope === "all" || one.recurrenceId! >= event.recurrenceId!)));
+  const undo = await changing(EVENT, action, (list: CalendarEvent[]) => list.filter((one) => !goes(one)));
+  // what others have been told cannot be taken back
+  done(t("The event is deleted."), hasGuests(event) ? undefined : undo);
+}
+
+export async function answer(event: CalendarEvent, guest: string, status: Answer, scope: Scope) {
+  const id = scope === "one" ? event.id : (event.baseEventId ?? event.id);
+  await changing(EVENT, () => update(EVENT, event.accountId, id, { [`participants/${guest}/participationStatus`]: status }, TELL));
+  done(t("Your answer is on its way."));
+}

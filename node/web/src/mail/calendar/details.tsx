@@ -1,0 +1,101 @@
+import { Button, Group, Menu, Radio, Stack, Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { t } from "../../shared/language";
+import { Dialog, Failure, Form, FormEnd, Linked, useAction } from "../groupware/parts";
+import { FRESH } from "../groupware/records";
+import { compose } from "../compose/open";
+import { answer, type Scope, seriesOf } from "./changes";
+import { addressOf, alertText, EVENT, hasGuests, isRoom, type Shown } from "./events";
+import { Answers, Fact, Guests, WhenAndWhere } from "./facts";
+import type { Actions } from "./gestures";
+import { moved, stretched, type Times } from "./time";
+
+interface Props { shown: Shown; zone: string; actions: Actions; onEdit: () => void; onCopy?: () => void; onClose: () => void }
+
+/** What dragging does, for who does not drag. */
+function moves(shown: Shown): [string, Times][] {
+  const [days, minutes] = shown.allDay ? [1, 0] : [0, 30];
+  const byMinutes: [string, Times][] = [[t("Half an hour earlier"), moved(shown, 0, -30)], [t("Half an hour later"), moved(shown, 0, 30)]];
+  return [
+    ...(shown.allDay ? [] : byMinutes),
+    [t("A day earlier"), moved(shown, -1, 0)], [t("A day later"), moved(shown, 1, 0)], [t("A week later"), moved(shown, 7, 0)],
+    [t("Longer"), stretched(shown, days, minutes, 15)], [t("Shorter"), stretched(shown, -days, -minutes, 15)],
+  ];
+}
+
+export function Details({ shown, zone, actions, onEdit, onCopy, onClose }: Props) {
+  const { event, calendar, guest } = shown;
+  const series = useQuery({ queryKey: [EVENT, "series", event.accountId, event.baseEventId], queryFn: () => seriesOf(event), enabled: !!event.baseEventId, ...FRESH }).data;
+  const [scope, setScope] = useState<Scope>("all");
+  const action = useAction();
+  const alerts = Object.values(event.alerts ?? {});
+  const others = Object.entries(event.participants ?? {}).filter(([key, one]) => !isRoom(one) && (guest ? key !== guest : !one.roles?.owner));
+  const write = () => {
+    onClose();
+    compose({ kind: "new", subject: shown.title, to: others.map(([, one]) => ({ name: one.name, email: addressOf(one.calendarAddress) })) });
+  };
+  return (
+    <Dialog title={shown.title} size="32rem" onClose={onClose}>
+      <Stack gap="sm">
+        {event.status === "cancelled" && <Text fw={600} c="var(--mantine-color-error)">{t("This event is cancelled.")}</Text>}
+        <WhenAndWhere event={event} series={series} zone={zone} />
+        <Guests event={event} />
+        {event.description && <Fact icon="text"><Linked text={event.description} /></Fact>}
+        {alerts.length > 0 && <Fact icon="bell">{alerts.map(alertText).join(", ")}</Fact>}
+        <Fact icon="calendar">
+          <bdi>{calendar.label}</bdi>
+          {calendar.mayRead && event.privacy === "private" && ` · ${t("Private")}`}{event.freeBusyStatus === "free" && ` · ${t("Shown as free")}`}
+        </Fact>
+        {guest && shown.mayChange && event.status !== "cancelled" && (
+          <div className="cal-answering">
+            <Answers status={event.participants![guest].participationStatus} onAnswer={(status) => action.run(() => answer(event, guest, status, scope))} />
+            {event.baseEventId && <Scopes value={scope} offered={["all", "one"]} onChange={setScope} />}
+          </div>
+        )}
+        <Failure error={action.error} />
+        <Group gap="xs" justify="flex-end">
+          {others.length > 0 && <Button size="xs" variant="default" onClick={write}>{t("Write to all")}</Button>}
+          {onCopy && !shown.isHidden && <Button size="xs" variant="default" onClick={onCopy}>{t("Duplicate")}</Button>}
+          {shown.mayMove && (
+            <Menu withInitialFocusPlaceholder={false}>
+              <Menu.Target><Button size="xs" variant="default">{t("Move|an event")}</Button></Menu.Target>
+              <Menu.Dropdown>{moves(shown).map(([label, times]) => <Menu.Item key={label} onClick={() => actions.move(shown, times)}>{label}</Menu.Item>)}</Menu.Dropdown>
+            </Menu>
+          )}
+          {shown.mayChange && <Button size="xs" variant="default" onClick={() => actions.remove(shown)}>{t("Delete")}</Button>}
+          {shown.mayChange && <Button size="xs" data-autofocus={!guest || undefined} onClick={onEdit}>{t("Edit")}</Button>}
+        </Group>
+      </Stack>
+    </Dialog>
+  );
+}
+
+function Scopes({ value, offered, onChange }: { value: Scope; offered: Scope[]; onChange: (scope: Scope) => void }) {
+  const labels = { one: t("This date"), following: t("This and the following dates"), all: t("All dates") };
+  return (
+    <Radio.Group aria-label={t("Dates of the series")} value={value} onChange={(scope) => onChange(scope as Scope)}>
+      <Stack gap="xs">{offered.map((scope) => <Radio key={scope} value={scope} label={labels[scope]} data-autofocus={scope === "one" && offered[0] === scope || undefined} />)}</Stack>
+    </Radio.Group>
+  );
+}
+
+/** Asks which dates of a series are meant, and whether others shall really be told of a removal. */
+export function Which({ shown, removes, then, onClose }: { shown: Shown; removes?: boolean; then: (scope: Scope) => Promise<unknown>; onClose: () => void }) {
+  const [scope, setScope] = useState<Scope>("one");
+  const action = useAction();
+  const { event } = shown;
+  return (
+    <Dialog title={removes ? t("Delete “{name}”?", { name: shown.title }) : t("Change “{name}”", { name: shown.title })} onClose={onClose}>
+      <Form onSubmit={() => action.run(() => then(scope))}>
+        {event.baseEventId && <Scopes value={scope} offered={shown.mayMove ? ["one", "following", "all"] : ["one", "all"]} onChange={setScope} />}
+        {removes && event.recurrenceRule && <Text size="sm">{t("All dates of the series are deleted.")}</Text>}
+        {removes && hasGuests(event) && event.status !== "cancelled" && (
+          <Text size="sm">{shown.mayMove ? t("The guests are told that it is cancelled.") : t("The organiser is told that you decline.")}</Text>
+        )}
+        <FormEnd action={action} label={removes ? t("Delete") : t("Continue")} isDanger={removes} onCancel={onClose} />
+      </Form>
+    </Dialog>
+  );
+}

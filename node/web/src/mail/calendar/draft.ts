@@ -1,0 +1,86 @@
+// An event as the editor has it. Only what was changed is sent, so all that the editor does not know stays.
+import { Temporal } from "temporal-polyfill";
+
+import type { Folder } from "../groupware/folders";
+import { difference, type Keyed, orNull, type Patch } from "../groupware/records";
+import type { Subject } from "./changes";
+import { type Alert, type CalendarEvent, hasGuests, type Identity, isOrganiser, type Participant } from "./events";
+import { type Repeat, repeatOf, ruleOf, weekdaysMoved } from "./rule";
+import { daysBetween, knownZone, lastDay, type Local, type Times, timesIn, type Timing, timingOf } from "./time";
+
+/** Without `subject` the event is a new one. */
+export interface Editing { calendar: Folder; event: Partial<CalendarEvent> & Timing; subject?: Subject }
+
+export interface Draft {
+  calendar: Folder;
+  title: string;
+  allDay: boolean;
+  /** On the clock of `zone`. For whole days `end` is on the last one. */
+  start: Local;
+  end: Local;
+  /** `null`: the same time on the clock everywhere. */
+  zone: string | null;
+  /** `kept`: a rule that the editor cannot make. */
+  repeat: Repeat | "kept" | undefined;
+  place: string;
+  description: string;
+  alerts: Keyed<Alert>;
+  isPrivate: boolean;
+  isFree: boolean;
+  participants: Keyed<Participant>;
+}
+
+export function draftOf({ calendar, event, subject }: Editing, readersZone: string): Draft {
+  const zone = event.showWithoutTime ? readersZone : (event.timeZone ?? null);
+  const times = timesIn(event, knownZone(zone) ?? readersZone);
+  const rule = event.recurrenceRule;
+  return {
+    calendar, title: event.title ?? "", allDay: times.allDay, zone,
+    start: times.allDay ? times.start.with({ hour: 9 }) : times.start,
+    end: times.allDay ? lastDay(times).toPlainDateTime({ hour: 10 }) : times.end,
+    repeat: rule ? (repeatOf(rule, Temporal.PlainDate.from(event.start)) ?? "kept") : undefined,
+    place: Object.values(event.locations ?? {})[0]?.name ?? "", description: event.description ?? "",
+    alerts: event.alerts ?? {}, isPrivate: (event.privacy ?? "public") !== "public", participants: event.participants ?? {},
+    isFree: event.freeBusyStatus ? event.freeBusyStatus === "free" : !subject && times.allDay,
+  };
+}
+
+export function timesOf({ start, end, allDay }: Draft): Times {
+  return allDay ? { start: start.withPlainTime(), end: end.withPlainTime().add({ days: 1 }), allDay } : { start, end, allDay };
+}
+
+/** With another beginning. Its length stays, and a series on one weekday follows it. */
+export function startingAt(draft: Draft, start: Local): Draft {
+  const { repeat } = draft;
+  const follows = typeof repeat === "object" && repeat.weekdays.join() === String(draft.start.dayOfWeek);
+  const days = daysBetween(draft.start.toPlainDate(), start.toPlainDate());
+  return { ...draft, start, end: start.add(draft.start.until(draft.end)), repeat: follows ? { ...repeat, weekdays: weekdaysMoved(repeat.weekdays, days) } : repeat };
+}
+
+/** Who invites is among the participants as soon as anybody is. */
+export function withOrganiser(participants: Keyed<Participant>, event: Partial<CalendarEvent>, me: Identity | undefined): Partial<CalendarEvent> {
+  const organizerCalendarAddress = event.organizerCalendarAddress ?? me?.calendarAddress;
+  const meeting = { participants, organizerCalendarAddress };
+  if (!hasGuests(meeting)) return event.participants ? meeting : {};
+  if (!me || event.isOrigin === false || Object.values(participants).some((one) => isOrganiser(meeting, one))) return meeting;
+  const owner: Participant = { "@type": "Participant", calendarAddress: organizerCalendarAddress, name: me.name, roles: { owner: true }, participationStatus: "accepted" };
+  return { ...meeting, participants: { owner, ...participants } };
+}
+
+function recordOf(draft: Draft, event: Editing["event"], readersZone: string): Patch {
+  const [[key, first] = ["1", { "@type": "Location" }], ...further] = Object.entries(event.locations ?? {});
+  const place = draft.place.trim();
+  return {
+    calendarIds: { [draft.calendar.id]: true }, title: draft.title.trim(), description: draft.description || null,
+    ...timingOf(timesOf(draft), knownZone(draft.zone) ?? readersZone, draft.zone),
+    recurrenceRule: draft.repeat === "kept" ? event.recurrenceRule : draft.repeat ? ruleOf(draft.repeat, draft.start.toPlainDate()) : null,
+    locations: orNull(Object.fromEntries([...(place ? [[key, { ...first, name: place }]] : []), ...further])),
+    alerts: orNull(draft.alerts), privacy: draft.isPrivate ? "private" : "public", freeBusyStatus: draft.isFree ? "free" : "busy",
+  };
+}
+
+/** All of a new event; of another one what differs from `before`. */
+export function changesOf(draft: Draft, before: Draft | undefined, event: Editing["event"], zone: string, me?: Identity): Patch {
+  const whole = (one: Draft) => ({ ...recordOf(one, event, zone), ...withOrganiser(one.participants, event, me) });
+  return before ? difference(whole(before), whole(draft)) : whole(draft);
+}

@@ -1,0 +1,131 @@
+import { Checkbox, Group, NativeSelect, Text, Textarea, TextInput } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { type ComponentProps, useMemo, useState } from "react";
+import { Temporal } from "temporal-polyfill";
+
+import { t } from "../../shared/language";
+import type { Folder } from "../groupware/folders";
+import { FolderChoice } from "../groupware/frame";
+import { Dialog, Form, FormEnd, useAction } from "../groupware/parts";
+import { newKey } from "../groupware/records";
+import { queries } from "../queries";
+import { Tool } from "../shell/icon";
+import { addEvent, changeEvent } from "./changes";
+import { changesOf, type Draft, draftOf, type Editing, startingAt, timesOf, withOrganiser } from "./draft";
+import { type Alert, alertText, hasGuests, identitiesOf } from "./events";
+import { Availability } from "./availability";
+import { GuestEditor } from "./guests";
+import { RepeatEditor } from "./repeat";
+import { isBefore, knownZone, type Local, parseDay } from "./time";
+import { reminderText, zoneText } from "./words";
+
+const OFFSETS = ["PT0S", "-PT5M", "-PT10M", "-PT15M", "-PT30M", "-PT1H", "-PT2H", "-P1D", "-P2D", "-P7D"];
+
+/** A field for a date or a time is empty between two values that are typed; the draft has the last whole one. */
+function PartInput({ value, onValue, ...rest }: { value: string; onValue: (text: string) => void } & Omit<ComponentProps<typeof TextInput>, "value">) {
+  const [typed, setTyped] = useState<string>();
+  return <TextInput {...rest} required withAsterisk={false} value={typed ?? value} onBlur={() => setTyped(undefined)}
+    onChange={({ target }) => { setTyped(target.value); if (target.value) onValue(target.value); }} />;
+}
+
+function Moment({ labels, time, allDay, error, onChange }: { labels: [string, string]; time: Local; allDay: boolean; error?: boolean; onChange: (time: Local) => void }) {
+  return (
+    <div className="gw-row">
+      <PartInput type="date" max="9999-12-31" label={labels[0]} error={error} value={time.toPlainDate().toString()}
+        onValue={(text) => { const day = parseDay(text); if (day) onChange(day.toPlainDateTime(time.toPlainTime())); }} />
+      {!allDay && <PartInput type="time" aria-label={labels[1]} error={error} value={time.toPlainTime().toString({ smallestUnit: "minute" })}
+        onValue={(text) => onChange(time.withPlainTime(Temporal.PlainTime.from(text)))} />}
+    </div>
+  );
+}
+
+function Reminders({ alerts, onChange }: { alerts: Draft["alerts"]; onChange: (alerts: Draft["alerts"]) => void }) {
+  const add = (offset: string) => {
+    const alert: Alert = { "@type": "Alert", action: "display", trigger: { "@type": "OffsetTrigger", offset, relativeTo: "start" } };
+    if (offset) onChange({ ...alerts, [newKey()]: alert });
+  };
+  const taken = Object.values(alerts).map(alertText);
+  const offered = OFFSETS.map((value) => ({ value, label: reminderText(value) })).filter(({ label }) => !taken.includes(label));
+  return (
+    <div>
+      <NativeSelect label={t("Reminders")} value="" data={[{ value: "", label: t("Add a reminder") }, ...offered]} onChange={(event) => add(event.target.value)} />
+      <ul className="gw-list">
+        {Object.entries(alerts).map(([key, alert]) => (
+          <li key={key} className="cal-guest">
+            <span>{alertText(alert)}</span>
+            <Tool icon="close" label={t("Remove {name}", { name: alertText(alert) })} onClick={() => { const { [key]: _, ...rest } = alerts; onChange(rest); }} />
+          </li>
+        ))}
+      </ul>
+    </div>
+  );
+}
+
+export default function Editor({ editing, calendars, zone, onClose }: { editing: Editing; calendars: Folder[]; zone: string; onClose: () => void }) {
+  const { event, subject } = editing;
+  const [before] = useState(() => draftOf(editing, zone));
+  const [draft, setDraft] = useState(before);
+  const change = (part: Partial<Draft>) => setDraft((now) => ({ ...now, ...part }));
+  const action = useAction();
+  const { accountId } = draft.calendar;
+  const usual = <T extends { isDefault?: boolean }>(all: T[] = []) => all.find((one) => one.isDefault) ?? all[0];
+  const me = usual(useQuery(identitiesOf(accountId)).data);
+  const meeting = withOrganiser(draft.participants, event, me);
+  const zones = useMemo(() => {
+    const names = new Set([zone, ...(before.zone ? [before.zone] : []), "Etc/UTC", ...Intl.supportedValuesOf("timeZone")]);
+    return [...(before.zone ? [] : [{ value: "", label: t("Local time everywhere") }]), ...[...names].map((value) => ({ value, label: zoneText(value) }))];
+  }, [zone, before]);
+
+  const [isGuest, isOneDate] = [event.isOrigin === false, !!event.baseEventId];
+  const times = timesOf(draft);
+  const isBackwards = isBefore(times.end, times.start) || (draft.allDay && times.end.equals(times.start));
+  const save = async () => {
+    if (isBackwards) throw new Error(t("The end is before the beginning. Choose a later one."));
+    const organiser = hasGuests(meeting) ? usual(await queries.ensureQueryData(identitiesOf(accountId))) : me;
+    const changes = changesOf(draft, subject && before, event, zone, organiser);
+    await (subject ? changeEvent(subject, changes) : addEvent(accountId, changes));
+    onClose();
+  };
+  const title = !subject ? t("New event") : isOneDate ? t("Edit this date") : subject.before ? t("Edit this and the following dates") : event.recurrenceRule ? t("Edit all dates") : t("Edit event");
+  return (
+    <Dialog title={title} size={isGuest ? "md" : "60rem"} changed={draft !== before} onClose={onClose}>
+      <Form onSubmit={() => action.run(save)}>
+        <div className="cal-editor">
+          <div className="gw-form">
+            {isGuest ? <Text size="sm">{t("Time, place and guests are the organiser's. What you set here is only yours.")}</Text> : (
+              <>
+                <TextInput label={t("Title")} dir="auto" data-autofocus value={draft.title} onChange={({ target }) => change({ title: target.value })} />
+                <Moment labels={[t("Begins"), t("Time of the beginning")]} time={draft.start} allDay={draft.allDay} onChange={(start) => setDraft(startingAt(draft, start))} />
+                <Moment labels={[t("Ends"), t("Time of the end")]} time={draft.end} allDay={draft.allDay} error={isBackwards} onChange={(end) => change({ end })} />
+                <div className="gw-row cal-centred">
+                  <Checkbox label={t("All day")} checked={draft.allDay} disabled={isOneDate} onChange={({ target }) => change({ allDay: target.checked, ...(!subject && { isFree: target.checked }) })} />
+                  {!draft.allDay && <NativeSelect aria-label={t("Time zone")} data={zones} value={draft.zone ?? ""} onChange={({ target }) => change({ zone: target.value || null })} />}
+                </div>
+                {!isOneDate && <RepeatEditor repeat={draft.repeat} first={draft.start.toPlainDate()} canKeep={before.repeat === "kept"} onChange={(repeat) => change({ repeat })} />}
+                {event.recurrenceOverrides && (draft.repeat !== before.repeat || !draft.start.toPlainDate().equals(before.start.toPlainDate())) && (
+                  <Text size="xs" c="dimmed">{t("If the series gets other days, changes of single dates may be dropped.")}</Text>
+                )}
+                <TextInput label={t("Place")} dir="auto" value={draft.place} onChange={({ target }) => change({ place: target.value })} />
+                <Textarea label={t("Description")} dir="auto" rows={3} resize="vertical" value={draft.description} onChange={({ target }) => change({ description: target.value })} />
+              </>
+            )}
+          </div>
+          <div className="gw-form">
+            {!isGuest && <GuestEditor meeting={meeting} me={me} onChange={(participants) => change({ participants })} participants={draft.participants} />}
+            {!isGuest && hasGuests(meeting) && !isBackwards && (
+              <Availability participants={meeting.participants!} times={times} zone={knownZone(draft.zone) ?? zone} stored={subject?.event}
+                onChoose={(start) => setDraft(startingAt(draft, start))} />
+            )}
+            <Reminders alerts={draft.alerts} onChange={(alerts) => change({ alerts })} />
+            {!isOneDate && <FolderChoice label={t("Calendar")} folders={calendars} accountId={subject && accountId} value={draft.calendar} onChange={(calendar) => change({ calendar })} />}
+            <Group>
+              <Checkbox label={t("Shown as free")} checked={draft.isFree} onChange={({ target }) => change({ isFree: target.checked })} />
+              {!isOneDate && <Checkbox label={t("Private")} checked={draft.isPrivate} onChange={({ target }) => change({ isPrivate: target.checked })} />}
+            </Group>
+          </div>
+        </div>
+        <FormEnd action={action} label={!isGuest && hasGuests(meeting) ? t("Save and send") : undefined} onCancel={onClose} />
+      </Form>
+    </Dialog>
+  );
+}

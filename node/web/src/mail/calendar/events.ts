@@ -1,0 +1,171 @@
+// Events (JSCalendar) as the server has them, and as they are shown.
+import { keepPreviousData, useQueries, useQuery } from "@tanstack/react-query";
+import { useMemo } from "react";
+
+import { t } from "../../shared/language";
+import { type Folder, keyOf } from "../groupware/folders";
+import { findAll, findPage, FRESH, type Keyed, type Patch, useFresh } from "../groupware/records";
+import { call, type Got } from "../jmap/client";
+import type { Rule } from "./rule";
+import { type Day, isBar, type Local, localText, type Times, timesIn, type Timing } from "./time";
+import { reminderText, whenText } from "./words";
+
+export const EVENT = "CalendarEvent";
+export const MOST_FOUND = 200;
+
+export type Answer = "accepted" | "tentative" | "declined";
+
+export interface Participant {
+  "@type"?: "Participant";
+  calendarAddress?: string;
+  name?: string;
+  kind?: string;
+  roles?: Record<string, boolean>;
+  participationStatus?: string;
+  expectReply?: boolean;
+}
+
+export interface Alert {
+  "@type"?: "Alert";
+  action?: string;
+  trigger: { "@type"?: string; offset?: string; relativeTo?: string; when?: string };
+}
+
+export interface CalendarEvent extends Timing {
+  id: string;
+  accountId: string;
+  calendarIds: Record<string, boolean>;
+  uid?: string;
+  baseEventId?: string | null;
+  recurrenceId?: string | null;
+  isOrigin?: boolean;
+  sequence?: number;
+  title?: string | null;
+  description?: string | null;
+  status?: string;
+  freeBusyStatus?: string;
+  privacy?: string;
+  locations?: Keyed<{ name?: string }> | null;
+  virtualLocations?: Keyed<{ uri?: string }> | null;
+  alerts?: Keyed<Alert> | null;
+  recurrenceRule?: Rule | null;
+  recurrenceOverrides?: Keyed<Patch> | null;
+  organizerCalendarAddress?: string | null;
+  participants?: Keyed<Participant> | null;
+}
+
+export interface Identity { name?: string; calendarAddress: string; isDefault?: boolean }
+
+/** One date of an event on the reader's clock. */
+export interface Shown extends Times {
+  key: string;
+  event: CalendarEvent;
+  calendar: Folder;
+  title: string;
+  from: number;
+  to: number;
+  isBar: boolean;
+  /** Only its times are known. */
+  isHidden: boolean;
+  mayChange: boolean;
+  /** Guests cannot: the time is the organiser's. */
+  mayMove: boolean;
+  /** The key of the calendar's owner among the participants, if somebody else has invited. */
+  guest?: string;
+  /** For styles: `cancelled`, or the answer unless it is yes. */
+  look?: string;
+}
+
+export const addressOf = (uri: string | null | undefined) => (uri ?? "").replace(/^mailto:/i, "").toLowerCase();
+export const nameOf = (one: Participant) => one.name || addressOf(one.calendarAddress);
+export const placeOf = (event: Partial<CalendarEvent>) => Object.values(event.locations ?? {}).map(({ name }) => name).filter(Boolean).join(", ");
+export const isOrganiser = (event: Partial<CalendarEvent>, one: Participant) => addressOf(one.calendarAddress) === addressOf(event.organizerCalendarAddress);
+export const hasGuests = (event: Partial<CalendarEvent>) => Object.values(event.participants ?? {}).some((one) => !isOrganiser(event, one));
+export const isRoom = (one: Participant) => one.kind === "location" || one.kind === "resource";
+
+export function guestIn(event: CalendarEvent, identities: Identity[] = []): string | undefined {
+  const isMine = (uri?: string | null) => identities.some(({ calendarAddress }) => addressOf(calendarAddress) === addressOf(uri));
+  if (isMine(event.organizerCalendarAddress)) return undefined;
+  return Object.entries(event.participants ?? {}).find(([, one]) => isMine(one.calendarAddress))?.[0];
+}
+
+export function answerText(status: string | undefined): string {
+  if (status === "accepted") return t("accepted");
+  if (status === "declined") return t("declined");
+  if (status === "tentative") return t("maybe");
+  return status === "delegated" ? t("sends somebody else") : t("no answer yet");
+}
+
+export function alertText({ trigger }: Alert): string {
+  return trigger.offset && trigger.relativeTo !== "end" && !/^[^T]*[YM]/.test(trigger.offset)
+    ? reminderText(trigger.offset.replace(/(\d+)W/, (_, weeks: string) => `${Number(weeks) * 7}D`))
+    : t("At a time set by another program");
+}
+
+export function show(event: CalendarEvent, calendar: Folder, zone: string, identities?: Identity[]): Shown {
+  const times = timesIn(event, zone);
+  const isHidden = !calendar.mayRead || (!calendar.isOwn && event.privacy === "private" && event.title === "Busy");
+  const guest = guestIn(event, identities);
+  const answer = guest && (event.participants![guest].participationStatus ?? "needs-action");
+  const mayChange = calendar.mayWrite && !isHidden;
+  return {
+    ...times, key: keyOf(event.accountId, event.id), event, calendar, title: isHidden ? t("Busy") : event.title || t("(no title)"), isBar: isBar(times),
+    isHidden, mayChange, mayMove: mayChange && event.isOrigin !== false, guest,
+    look: event.status === "cancelled" ? "cancelled" : answer && answer !== "accepted" ? answer : undefined,
+  };
+}
+
+/** All that the eye takes from its box, for who hears it. */
+export function labelOf(shown: Shown): string {
+  const state = shown.look === "cancelled" ? t("cancelled") : shown.look && answerText(shown.look);
+  return [shown.title, whenText(shown), placeOf(shown.event), state, !shown.calendar.isOwn && shown.calendar.label].filter(Boolean).join(", ");
+}
+
+export const identitiesOf = (accountId: string) => ({
+  queryKey: ["ParticipantIdentity", accountId],
+  queryFn: async () => (await call<Got<Identity>>("ParticipantIdentity/get", { accountId, ids: null })).list,
+  staleTime: 600_000,
+});
+
+/** The dates of all events between two times on the clock of `timeZone`. */
+export async function datesBetween(accountId: string, after: Local, before: Local, timeZone: string, more: Patch = {}, signal?: AbortSignal) {
+  const query = { filter: { after: localText(after), before: localText(before), ...more }, timeZone, expandRecurrences: true };
+  return (await findAll<CalendarEvent>(EVENT, accountId, query, { timeZone }, signal)).map((event) => ({ ...event, accountId }));
+}
+
+type Wanted = { first: Day; last: Day } | { text: string };
+
+async function eventsOf(accountId: string, inCalendars: string[], wanted: Wanted, zone: string, signal: AbortSignal) {
+  if ("first" in wanted) return datesBetween(accountId, wanted.first.toPlainDateTime(), wanted.last.add({ days: 1 }).toPlainDateTime(), zone, { inCalendars }, signal);
+  const query = { filter: { text: wanted.text, inCalendars }, sort: [{ property: "start", isAscending: false }], limit: MOST_FOUND, timeZone: zone };
+  return (await findPage<CalendarEvent>(EVENT, accountId, query, { timeZone: zone }, signal)).list.map((event) => ({ ...event, accountId }));
+}
+
+const lists = (results: { data?: Identity[] }[]) => results.map(({ data }) => data);
+
+/** What the calendars that are ticked have, by time. */
+export function useEvents(calendars: Folder[] | undefined, wanted: Wanted, zone: string) {
+  const visible = (calendars ?? []).filter((calendar) => calendar.isVisible !== false);
+  const accounts = [...new Set(visible.map(({ accountId }) => accountId))];
+  const identities = useQueries({ queries: accounts.map(identitiesOf), combine: lists });
+  const query = useQuery({
+    queryKey: [EVENT, "list", visible.map(({ key }) => key), JSON.stringify(wanted), zone],
+    queryFn: async ({ signal }) => {
+      const idsOf = (accountId: string) => visible.filter((one) => one.accountId === accountId).map(({ id }) => id);
+      // all or nothing: a calendar that cannot be read must not look like a free one
+      return (await Promise.all(accounts.map((accountId) => eventsOf(accountId, idsOf(accountId), wanted, zone, signal)))).flat();
+    },
+    enabled: !!calendars, placeholderData: keepPreviousData, ...FRESH,
+  });
+  useFresh(EVENT);
+  const events = useMemo(() => (query.data ?? []).flatMap((event) => {
+    const calendar = visible.find(({ accountId, id }) => accountId === event.accountId && event.calendarIds[id]);
+    try {
+      return calendar ? [show(event, calendar, zone, identities[accounts.indexOf(event.accountId)])] : [];
+    } catch {
+      // times beyond all reckoning, in one event of a stranger, must not take the others away
+      return [];
+    }
+  }).sort((a, b) => a.from - b.from || b.to - a.to), [query.data, calendars, identities, zone]);
+  return { events, error: query.error, refetch: query.refetch, isLoading: !query.error && (query.isPending || query.isPlaceholderData) };
+}

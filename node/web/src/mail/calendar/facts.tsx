@@ -1,0 +1,68 @@
+// What is told about an event, in the calendar and above an invitation.
+import "./calendar.css";
+
+import { Button, Group } from "@mantine/core";
+import type { ComponentProps, ReactNode } from "react";
+import { Temporal } from "temporal-polyfill";
+
+import { t } from "../../shared/language";
+import { Linked } from "../groupware/parts";
+import { Icon } from "../shell/icon";
+import { addressOf, type Answer, answerText, type CalendarEvent, isOrganiser, nameOf, type Participant, placeOf } from "./events";
+import { ruleWords } from "./rule";
+import { knownZone, timesIn } from "./time";
+import { hoursText, whenText, zoneText } from "./words";
+
+export function Fact({ icon, children }: { icon: ComponentProps<typeof Icon>["name"]; children: ReactNode }) {
+  return <div className="cal-fact"><Icon name={icon} size={18} /><div>{children}</div></div>;
+}
+
+export function WhenAndWhere({ event, series = event, zone }: { event: CalendarEvent; series?: CalendarEvent; zone: string }) {
+  const [here, own] = [timesIn(event, zone), knownZone(event.timeZone)];
+  const there = own && timesIn(event, own);
+  const places = [placeOf(event), ...Object.values(event.virtualLocations ?? {}).map(({ uri }) => uri)].filter((place) => !!place);
+  return (
+    <>
+      <Fact icon="clock">
+        {whenText(here)}
+        {there && own !== "Etc/UTC" && !there.start.equals(here.start) && <div className="gw-dim">{hoursText(there)} ({zoneText(own)})</div>}
+      </Fact>
+      {series.recurrenceRule && <Fact icon="repeat">{ruleWords(series.recurrenceRule, Temporal.PlainDate.from(series.start))}</Fact>}
+      {places.length > 0 && <Fact icon="place">{places.map((place, at) => <Linked key={at} text={place!} />)}</Fact>}
+    </>
+  );
+}
+
+export function Standing({ event, one }: { event: Partial<CalendarEvent>; one: Participant }) {
+  if (isOrganiser(event, one)) return <span className="cal-standing">{t("organiser")}</span>;
+  return <span className="cal-standing" data-answer={one.participationStatus}>{answerText(one.participationStatus)}</span>;
+}
+
+export function Guests({ event }: { event: CalendarEvent }) {
+  const all = Object.entries(event.participants ?? {}).sort(([, a], [, b]) => Number(isOrganiser(event, b)) - Number(isOrganiser(event, a)));
+  if (all.length === 0) return null;
+  return (
+    <Fact icon="people">
+      <ul className="gw-list" aria-label={t("Guests")}>
+        {all.map(([key, one]) => (
+          <li key={key} className="cal-guest">
+            <span><bdi>{nameOf(one)}</bdi> {one.name && <small className="gw-dim">{addressOf(one.calendarAddress)}</small>}</span>
+            {one.roles?.optional && <small className="gw-dim">{t("optional")}</small>}
+            <Standing event={event} one={one} />
+          </li>
+        ))}
+      </ul>
+    </Fact>
+  );
+}
+
+export function Answers({ status, onAnswer }: { status: string | undefined; onAnswer: (answer: Answer) => void }) {
+  const answers: [Answer, string][] = [["accepted", t("Accept")], ["tentative", t("Maybe")], ["declined", t("Decline")]];
+  return (
+    <Group gap="xs" role="group" aria-label={t("Your answer")}>
+      {answers.map(([answer, label]) => (
+        <Button key={answer} size="xs" variant={status === answer ? "filled" : "default"} aria-pressed={status === answer} onClick={() => onAnswer(answer)}>{label}</Button>
+      ))}
+    </Group>
+  );
+}

@@ -1,0 +1,80 @@
+import { Checkbox } from "@mantine/core";
+
+import { t } from "../../shared/language";
+import { addressesOf, CARD, type Card, nameOfCard } from "../contacts/cards";
+import { Finder, type Found } from "../groupware/finder";
+import { findPage, type Keyed, newKey } from "../groupware/records";
+import { ownAccount } from "../jmap/session";
+import { Tool } from "../shell/icon";
+import { addressOf, type CalendarEvent, type Identity, isOrganiser, isRoom, nameOf, type Participant } from "./events";
+import { Standing } from "./facts";
+
+export interface Principal { id: string; type: string; name: string; email?: string | null; description?: string | null }
+
+const MOST = 8;
+
+function guest(address: string, name?: string, kind?: string): Participant {
+  return { "@type": "Participant", calendarAddress: `mailto:${address}`, name, kind, roles: { required: true }, participationStatus: "needs-action", expectReply: true };
+}
+
+function offered({ name, email, type, description }: Principal): Found<Participant[]>[] {
+  const kind = ["location", "resource", "group"].find((one) => one === type);
+  return email ? [{ key: email.toLowerCase(), name, detail: kind && kind !== "group" && description ? description : email, value: [guest(email, name, kind)] }] : [];
+}
+
+const principals = async (filter: object, signal: AbortSignal) =>
+  (await findPage<Principal>("Principal", ownAccount(), { filter, limit: MOST }, {}, signal)).list.flatMap(offered);
+
+async function people(text: string, signal: AbortSignal) {
+  const [colleagues, cards] = await Promise.all([
+    principals({ text }, signal),
+    findPage<Card>(CARD, ownAccount(), { filter: { text }, limit: MOST }, { properties: ["name", "emails", "kind", "organizations"] }, signal),
+  ]);
+  const contacts = cards.list.flatMap((card) => addressesOf(card).map((email) => ({ key: email.toLowerCase(), name: nameOfCard(card), detail: email, value: [guest(email, nameOfCard(card))] })));
+  return [...colleagues, ...contacts].filter((one, at, all) => all.findIndex(({ key }) => key === one.key) === at).slice(0, MOST);
+}
+
+async function rooms(text: string, signal: AbortSignal) {
+  return (await Promise.all(["location", "resource"].map((type) => principals({ type, ...(text && { text }) }, signal)))).flat();
+}
+
+const typedAddresses = (text: string) => text.match(/[^\s<>,;:"]+@[^\s<>,;:"@]+\.[^\s<>,;:"@.]+/g)?.map((address) => [guest(address)]) ?? [];
+
+interface Props { participants: Keyed<Participant>; meeting: Partial<CalendarEvent>; me?: Identity; onChange: (participants: Keyed<Participant>) => void }
+
+export function GuestEditor({ participants, meeting, me, onChange }: Props) {
+  const add = (chosen: Participant[][]) => {
+    const next = { ...participants };
+    for (const one of chosen.flat()) {
+      if (![me, ...Object.values(next)].some((other) => addressOf(other?.calendarAddress) === addressOf(one.calendarAddress))) next[newKey()] = one;
+    }
+    onChange(next);
+  };
+  const guests = Object.entries(participants).filter(([, one]) => !isOrganiser(meeting, one));
+  const setOptional = (key: string, one: Participant, is: boolean) => {
+    const { required: _, optional: __, ...roles } = one.roles ?? {};
+    onChange({ ...participants, [key]: { ...one, roles: { ...roles, [is ? "optional" : "required"]: true } } });
+  };
+  return (
+    <>
+      <div className="gw-row cal-top">
+        <Finder label={t("Invite")} placeholder={t("Name or address")} queryKey={["Principal", "guests"]} find={people} literal={typedAddresses}
+          hint={t("Choose somebody from the list, or type a whole address.")} onChoose={add} />
+        <Finder label={t("Room or equipment")} queryKey={["Principal", "rooms"]} find={rooms} offersAll hint={t("Choose one from the list.")} onChoose={add} />
+      </div>
+      {guests.length > 0 && (
+        <ul className="gw-list" aria-label={t("Guests")}>
+          {guests.map(([key, one]) => (
+            <li key={key} className="cal-guest">
+              <span dir="auto" title={addressOf(one.calendarAddress)}>{nameOf(one)}</span>
+              {one.participationStatus !== "needs-action" && <Standing event={meeting} one={one} />}
+              {!isRoom(one) && <Checkbox size="xs" label={t("optional")} aria-label={t("{name} is optional", { name: nameOf(one) })} checked={!!one.roles?.optional}
+                onChange={({ target }) => setOptional(key, one, target.checked)} />}
+              <Tool icon="close" label={t("Remove {name}", { name: nameOf(one) })} onClick={() => { const { [key]: _, ...rest } = participants; onChange(rest); }} />
+            </li>
+          ))}
+        </ul>
+      )}
+    </>
+  );
+}

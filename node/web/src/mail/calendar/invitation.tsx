@@ -1,0 +1,119 @@
+// Above a message that carries an event: when and where, what is in its way, and the answer.
+import { Button, Group, Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { useRouter } from "@tanstack/react-router";
+
+import { t } from "../../shared/language";
+import { useFolders } from "../groupware/folders";
+import { Failure, useAction } from "../groupware/parts";
+import { changing, create, findAll, FRESH, useFresh } from "../groupware/records";
+import { call } from "../jmap/client";
+import { ownAccount } from "../jmap/session";
+import { timeZone } from "../preferences";
+import { answer, removeEvent, seriesOf } from "./changes";
+import { type Answer, type CalendarEvent, datesBetween, EVENT, guestIn, identitiesOf } from "./events";
+import { Answers, Fact, Guests, WhenAndWhere } from "./facts";
+import { knownZone, localOf, timesIn } from "./time";
+import { hoursText } from "./words";
+
+interface Props { accountId: string; invitation: { uid: string; method: string | null; blobId: string } }
+
+/** So far, in milliseconds, a long event is held against others. */
+const MONTH = 31 * 86_400_000;
+
+/** The event as the message has it. */
+async function eventIn({ accountId, invitation: { uid, blobId } }: Props): Promise<CalendarEvent | null> {
+  const { parsed } = await call<{ parsed: Record<string, CalendarEvent[]> | null }>("CalendarEvent/parse", { accountId, blobIds: [blobId] });
+  return Object.values(parsed ?? {}).flat().find((event) => event.uid === uid && event.start) ?? null;
+}
+
+/** The same in the calendar: one date of its series, if the message is about one. */
+async function eventOf(accountId: string, uid: string, sent: CalendarEvent | null | undefined, zone: string): Promise<CalendarEvent | null> {
+  const [whole] = await findAll<CalendarEvent>(EVENT, accountId, { filter: { uid } });
+  if (!whole || !sent?.recurrenceId) return whole ? { ...whole, accountId } : null;
+  const { start } = timesIn(sent, zone);
+  const dates = await datesBetween(accountId, start.subtract({ days: 1 }), start.add({ days: 1 }), zone, { uid });
+  return dates.find(({ recurrenceId }) => recurrenceId === sent.recurrenceId) ?? (whole.recurrenceRule ? null : { ...whole, accountId });
+}
+
+function isReadable(event: CalendarEvent, zone: string): boolean {
+  try {
+    return timesIn(event, zone).end.year < 10_000;
+  } catch {
+    return false;
+  }
+}
+
+export default function Invitation(props: Props) {
+  const { uid, blobId } = props.invitation;
+  const method = props.invitation.method?.toLowerCase();
+  const zone = knownZone(timeZone()) ?? "UTC";
+  const { history } = useRouter();
+  const { folders } = useFolders("Calendar");
+  // an invitation to a shared mailbox is answered in its calendar
+  const calendar = [props.accountId, ownAccount()].flatMap((id) => folders?.filter((one) => one.accountId === id && one.mayWrite) ?? [])[0];
+  const accountId = calendar?.accountId;
+  const sent = useQuery({ queryKey: ["invitation", props.accountId, blobId, uid], queryFn: () => eventIn(props), staleTime: Infinity });
+  const stored = useQuery({
+    queryKey: [EVENT, "invited", accountId, uid, blobId], queryFn: () => eventOf(accountId, uid, sent.data, zone), enabled: !!calendar && !sent.isPending, ...FRESH,
+  });
+  const identities = useQuery({ ...identitiesOf(accountId), enabled: !!calendar }).data;
+  const event = [stored.data, sent.data].find((one) => one && isReadable(one, zone));
+  const times = event && timesIn(event, zone);
+  const isCancelled = event?.status === "cancelled" || (method === "cancel" && !stored.data);
+  const others = useQuery({
+    queryKey: [EVENT, "beside", accountId, times?.from, times?.to],
+    queryFn: () => datesBetween(accountId, times!.start, localOf(Math.min(times!.to + 1000, times!.from + MONTH), zone), zone),
+    enabled: !!calendar && !!times && !isCancelled && method !== "reply", ...FRESH,
+  }).data;
+  useFresh(EVENT);
+  const action = useAction();
+  if (!event || !times || (calendar && stored.isPending)) return <Failure error={sent.error && stored.error} again={stored.refetch} />;
+
+  const guest = guestIn(event, identities);
+  const takesTime = (one: CalendarEvent) => one.uid !== uid && one.status !== "cancelled" && one.freeBusyStatus !== "free"
+    && one.participants?.[guestIn(one, identities) ?? ""]?.participationStatus !== "declined" && isReadable(one, zone) && timesIn(one, zone).from < times.to;
+  const conflicts = others?.filter(takesTime);
+  const isOpen = !!calendar && !isCancelled && !stored.error && (!!stored.data || ["request", "publish", undefined].includes(method));
+  const add = async () => {
+    const id = await changing(EVENT, () => create(EVENT, accountId, { ...event, calendarIds: { [calendar.id]: true } }));
+    return seriesOf({ ...event, accountId, id, baseEventId: null });
+  };
+  const reply = async (status: Answer) => {
+    const there = stored.data ?? (await add());
+    await answer(there, guestIn(there, identities) ?? guest!, status, "one");
+  };
+  const age = stored.data && sent.data ? (sent.data.sequence ?? 0) - (stored.data.sequence ?? 0) : 0;
+  const remark = isCancelled ? t("This event is cancelled.")
+    : method === "cancel" ? t("The message cancels this event, but your calendar still has it.")
+    : method === "reply" ? undefined
+    : age < 0 ? t("The event has changed since this message. This is how it is now.")
+    : age > 0 ? t("The message has a newer version than your calendar, which has not taken it over. Ask the organiser.") : undefined;
+  return (
+    <section className="cal-invitation" aria-label={t("Invitation")}>
+      <Text fw={600} dir="auto" className="gw-text">{event.title || t("(no title)")}</Text>
+      {remark && <Text size="sm" fw={500} c="var(--mantine-color-error)">{remark}</Text>}
+      <WhenAndWhere event={event} zone={zone} />
+      {method === "reply" && <Guests event={event} />}
+      {conflicts && !isCancelled && (
+        <Fact icon="calendar">
+          {conflicts.length === 0 && (event.recurrenceRule ? t("You have nothing else at the first date.") : t("You have nothing else then."))}
+          {conflicts.slice(0, 5).map((one) => (
+            <div key={one.id} className="cal-conflict">
+              {t("At the same time: {title}", { title: one.title || t("(no title)") })}{!one.showWithoutTime && `, ${hoursText(timesIn(one, zone))}`}
+            </div>
+          ))}
+        </Fact>
+      )}
+      <Failure error={action.error ?? stored.error} />
+      <Group gap="xs">
+        {isOpen && guest && <Answers status={stored.data ? event.participants![guest].participationStatus : undefined} onAnswer={(status) => action.run(() => reply(status))} />}
+        {isOpen && identities && !guest && !stored.data && <Button size="xs" onClick={() => action.run(add)}>{t("Add to the calendar")}</Button>}
+        {stored.data && (isCancelled || method === "cancel") && guest && (
+          <Button size="xs" variant="default" onClick={() => action.run(() => removeEvent(stored.data!, "one"))}>{t("Remove from the calendar")}</Button>
+        )}
+        <Button size="xs" variant="default" onClick={() => history.push(`/calendar/day/${times.start.toPlainDate()}`)}>{t("Show the day")}</Button>
+      </Group>
+    </section>
+  );
+}

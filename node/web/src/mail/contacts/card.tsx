@@ -1,0 +1,80 @@
+import { Button, Group, Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import type { ReactNode } from "react";
+
+import { plural, t } from "../../shared/language";
+import { compose } from "../compose/open";
+import { Failure, Linked } from "../groupware/parts";
+import { FRESH } from "../groupware/records";
+import { notify } from "../notices";
+import { addressesOf, all, birthdayOf, birthdayText, CARD, type Card, type Entry, membersOf, nameOfCard, postalText, usageOf, usageText } from "./cards";
+import { Portrait } from "./portrait";
+
+export const useMembers = (accountId: string, card: Partial<Card>) =>
+  useQuery({ queryKey: [CARD, "members", accountId, card.members], queryFn: () => membersOf(accountId, card), enabled: card.kind === "group", ...FRESH });
+
+function write(cards: Card[]) {
+  const to = cards.flatMap((card) => addressesOf(card).slice(0, 1).map((email) => ({ name: nameOfCard(card), email })));
+  const left = cards.length - to.length;
+  if (left > 0) notify({ text: plural(left, "{n} member has no mail address and is left out.", "{n} members have no mail address and are left out.") });
+  compose({ kind: "new", to });
+}
+
+const Line = ({ label, children }: { label: string; children: ReactNode }) => <><dt>{label}</dt><dd>{children}</dd></>;
+const labelled = (what: string, entry: Entry) => (usageOf(entry) ? `${what} · ${usageText(usageOf(entry))}` : what);
+
+interface Props { accountId: string; card: Card; onChoose: (id: string) => void; onEdit?: () => void; onRemove?: () => void }
+
+export function CardView({ accountId, card, onChoose, onEdit, onRemove }: Props) {
+  const members = useMembers(accountId, card);
+  const [company] = all(card.organizations);
+  const position = [...all(card.titles), ...(company?.units ?? []), company].map((one) => one?.name).filter(Boolean).join(" · ");
+  const birthday = birthdayOf(card);
+  // a group of the company has an address of its own
+  const recipients = addressesOf(card).length > 0 ? [card] : (members.data ?? []);
+  return (
+    <article className="con-card" aria-labelledby="con-name">
+      <header>
+        <Portrait card={card} isLarge />
+        <div>
+          <h2 id="con-name" tabIndex={-1}><bdi>{nameOfCard(card)}</bdi></h2>
+          {position && <Text c="dimmed" size="sm"><bdi>{position}</bdi></Text>}
+          <Group gap="xs" mt="xs">
+            {recipients.some((one) => addressesOf(one).length > 0) && <Button size="xs" onClick={() => write(recipients)}>{card.kind === "group" ? t("Write to all") : t("Write a message")}</Button>}
+            {onEdit && <Button size="xs" variant="default" onClick={onEdit}>{t("Edit")}</Button>}
+            {onRemove && <Button size="xs" variant="default" onClick={onRemove}>{t("Delete")}</Button>}
+          </Group>
+        </div>
+      </header>
+      <dl>
+        {all(card.emails).map((one, at) => (
+          <Line key={at} label={labelled(t("Mail address"), one)}>
+            <button type="button" className="gw-plain gw-link" dir="ltr" onClick={() => compose({ kind: "new", to: [{ name: nameOfCard(card), email: one.address }] })}>{one.address}</button>
+          </Line>
+        ))}
+        {all(card.phones).map((one, at) => (
+          <Line key={at} label={labelled(t("Phone"), one)}>
+            <a className="gw-link" dir="ltr" href={`tel:${one.number.replace("(0)", one.number.includes("+") ? "" : "0").replace(/[^\d+]/g, "")}`}>{one.number.replace(/^tel:/, "")}</a>
+          </Line>
+        ))}
+        {all(card.addresses).map((one, at) => <Line key={at} label={labelled(t("Postal address"), one)}><span className="gw-text" dir="auto">{postalText(one)}</span></Line>)}
+        {all(card.links).map(({ uri }, at) => <Line key={at} label={t("Web site")}><Linked text={uri} /></Line>)}
+        {all(card.nicknames).map(({ name }, at) => <Line key={at} label={t("Nickname")}><bdi>{name}</bdi></Line>)}
+        {birthday && <Line label={t("Birthday")}>{birthdayText(birthday)}</Line>}
+        {all(card.notes).map(({ note }, at) => <Line key={at} label={t("Notes")}><Linked text={note} /></Line>)}
+      </dl>
+      <Failure error={members.error} again={members.refetch} />
+      {card.kind === "group" && (
+        <ul className="gw-list" aria-label={t("Members")}>
+          {members.data?.map((member) => (
+            <li key={member.id}>
+              <button type="button" className="gw-plain gw-entry" onClick={() => onChoose(member.id)}>
+                <Portrait card={member} /><span><b className="gw-cut"><bdi>{nameOfCard(member)}</bdi></b><span className="gw-cut gw-dim">{addressesOf(member)[0]}</span></span>
+              </button>
+            </li>
+          ))}
+        </ul>
+      )}
+    </article>
+  );
+}

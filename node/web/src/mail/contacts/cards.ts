@@ -1,0 +1,72 @@
+// Contacts (JSContact), as far as the pages know them.
+import { locale, t } from "../../shared/language";
+import { findAll, type Keyed } from "../groupware/records";
+
+export const CARD = "ContactCard";
+/** What lists need: photos are large. */
+export const BRIEF = { properties: ["uid", "kind", "name", "emails", "organizations"] };
+
+export interface Component { kind: string; value: string }
+export interface Entry { contexts?: Record<string, boolean>; features?: Record<string, boolean>; pref?: number }
+export interface Postal extends Entry { components?: Component[]; full?: string }
+export interface Anniversary { kind: string; date: { "@type"?: string; year?: number; month?: number; day?: number; utc?: string } }
+
+export interface Card {
+  id: string;
+  uid?: string;
+  kind?: string;
+  addressBookIds?: Record<string, boolean>;
+  name?: { full?: string; components?: Component[] } | null;
+  nicknames?: Keyed<{ name: string }> | null;
+  organizations?: Keyed<{ name?: string; units?: { name: string }[] }> | null;
+  titles?: Keyed<{ name: string }> | null;
+  emails?: Keyed<Entry & { address: string }> | null;
+  phones?: Keyed<Entry & { number: string }> | null;
+  addresses?: Keyed<Postal> | null;
+  anniversaries?: Keyed<Anniversary> | null;
+  links?: Keyed<Entry & { uri: string }> | null;
+  notes?: Keyed<{ note: string }> | null;
+  media?: Keyed<{ kind: string; uri?: string; mediaType?: string }> | null;
+  members?: Record<string, boolean> | null;
+}
+
+export const all = <T>(map: Keyed<T> | null | undefined): T[] => Object.values(map ?? {});
+export const partOf = (components: Component[] | undefined, kind: string) => (components ?? []).filter((one) => one.kind === kind).map(({ value }) => value).join(" ");
+export const companyOf = (card: Partial<Card>) => all(card.organizations)[0]?.name ?? "";
+/** The preferred one first. */
+export const addressesOf = (card: Partial<Card>) => all(card.emails).sort((a, b) => (a.pref ?? 101) - (b.pref ?? 101)).map(({ address }) => address);
+export const wholeName = (components?: Component[]) => ["title", "given", "given2", "surname", "surname2", "generation", "credential"].map((kind) => partOf(components, kind)).filter(Boolean).join(" ");
+export const nameOfCard = (card: Partial<Card>) => card.name?.full || wholeName(card.name?.components) || companyOf(card) || addressesOf(card)[0] || t("(no name)");
+
+/** Only pictures that the card itself holds, and no drawings: those can carry scripts, and other addresses would tell a stranger who looks. */
+export const photoOf = (card: Partial<Card>) => all(card.media).find(({ kind, uri }) => kind === "photo" && /^data:image\/(jpeg|png|gif|webp|avif);base64,/i.test(uri ?? ""))?.uri;
+
+export type Use = "" | "work" | "private" | "mobile" | "fax";
+
+export const usageOf = ({ contexts, features }: Entry): Use =>
+  features?.mobile ? "mobile" : features?.fax ? "fax" : contexts?.work ? "work" : contexts?.private ? "private" : "";
+export const usageText = (use: Use) => ({ "": t("Other|address"), work: t("Work"), private: t("Home"), mobile: t("Mobile"), fax: t("Fax") })[use];
+
+export function postalText({ components, full }: Postal): string {
+  const line = (...kinds: string[]) => kinds.map((kind) => partOf(components, kind)).filter(Boolean).join(" ");
+  return [line("name", "number"), line("apartment"), line("postOfficeBox"), line("postcode", "locality"), line("region"), line("country")].filter(Boolean).join("\n") || (full ?? "");
+}
+
+export function birthdayOf(card: Partial<Card>): { year?: number; month: number; day: number } | undefined {
+  const date = all(card.anniversaries).find(({ kind }) => kind === "birth")?.date;
+  const [year, month, day] = date?.utc ? date.utc.slice(0, 10).split("-").map(Number) : [date?.year, date?.month, date?.day];
+  return month && day && month <= 12 && day <= 31 && (year ?? 0) < 10_000 ? { year, month, day } : undefined;
+}
+
+export function birthdayText({ year, month, day }: NonNullable<ReturnType<typeof birthdayOf>>): string {
+  return new Intl.DateTimeFormat(locale, { timeZone: "UTC", day: "numeric", month: "long", year: year ? "numeric" : undefined }).format(Date.UTC(year ?? 2000, month - 1, day));
+}
+
+export async function membersOf(accountId: string, group: Partial<Card>): Promise<Card[]> {
+  const [uids, found] = [Object.keys(group.members ?? {}), new Map<string | undefined, Card>()];
+  for (let at = 0; at < uids.length; at += 50) {
+    const filter = { operator: "OR", conditions: uids.slice(at, at + 50).map((uid) => ({ uid })) };
+    for (const card of await findAll<Card>(CARD, accountId, { filter }, BRIEF)) found.set(card.uid, card);
+  }
+  return [...found.values()];
+}

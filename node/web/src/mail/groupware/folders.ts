@@ -1,0 +1,97 @@
+// Calendars, lists of tasks, notebooks and address books: one's own, and those that others share.
+import { keepPreviousData, useQuery } from "@tanstack/react-query";
+import { useMemo } from "react";
+
+import { Problem } from "../../shared/api/client";
+import { t } from "../../shared/language";
+import { type Call, type Got, settled } from "../jmap/client";
+import { accountsWith, ownAccount, useJmapSession } from "../jmap/session";
+import { changing, FRESH, type Patch, update, useFresh } from "./records";
+
+export type FolderType = "Calendar" | "TaskList" | "Notebook" | "AddressBook";
+
+export type Rights = Record<string, boolean | undefined>;
+
+interface Stored {
+  accountId: string;
+  id: string;
+  name: string;
+  color?: string | null;
+  sortOrder?: number;
+  isDefault?: boolean;
+  isVisible?: boolean;
+  myRights: Rights;
+  shareWith?: Record<string, Rights> | null;
+}
+
+export interface Folder extends Stored {
+  key: string;
+  /** Its name in the reader's language, if it is one that the server gave. */
+  title: string;
+  /** With its owner, if that is somebody else. */
+  label: string;
+  colour: string;
+  isOwn: boolean;
+  owner: string;
+  mayRead: boolean;
+  mayWrite: boolean;
+}
+
+const CALLS_AT_ONCE = 16;
+
+export const colours = () => [
+  ["#2f6fde", t("Blue")], ["#12866f", t("Teal")], ["#d9480f", t("Orange")], ["#8b46c9", t("Violet")],
+  ["#3d8b27", t("Green")], ["#cf2f68", t("Pink")], ["#a87900", t("Ochre")], ["#667280", t("Grey")],
+];
+
+export const keyOf = (accountId: string, id: string) => `${accountId}-${id}`;
+
+async function foldersOf(type: FolderType, accounts: string[]): Promise<Stored[]> {
+  const all: Stored[] = [];
+  for (let at = 0; at < accounts.length; at += CALLS_AT_ONCE) {
+    const some = accounts.slice(at, at + CALLS_AT_ONCE);
+    const answers = await settled(some.map((accountId): Call => [`${type}/get`, { accountId, ids: null }]));
+    answers.forEach((answer, place) => {
+      const accountId = some[place];
+      // a colleague's mailbox that is away must not take one's own folders with it
+      if (answer instanceof Problem && accountId === ownAccount()) throw answer;
+      const list = answer instanceof Problem ? [] : (answer as Got<Stored>).list;
+      list.sort((a, b) => Number(!!b.isDefault) - Number(!!a.isDefault) || (a.sortOrder ?? 0) - (b.sortOrder ?? 0) || a.name.localeCompare(b.name));
+      all.push(...list.map((folder) => ({ ...folder, accountId })));
+    });
+  }
+  return all;
+}
+
+function titleOf({ name }: Stored): string {
+  const given = new Map([["Calendar", t("Calendar")], ["Tasks", t("Tasks")], ["Notes", t("Notes")], ["Contacts", t("Contacts")], ["Company", t("Company")]]);
+  return given.get(name) ?? name;
+}
+
+/** Colours come from other programs, and go into styles. */
+function colourOf({ color, accountId, id, isDefault }: Stored): string {
+  const given = /^#[0-9a-f]{6}/i.exec(color ?? "")?.[0];
+  const sum = [...keyOf(accountId, id)].reduce((sum, letter) => sum + letter.charCodeAt(0), 0);
+  return given?.toLowerCase() ?? colours()[isDefault && accountId === ownAccount() ? 0 : 1 + (sum % 7)][0];
+}
+
+export function useFolders(type: FolderType) {
+  const session = useJmapSession();
+  const accounts = accountsWith(session, type === "AddressBook" ? "contacts" : "calendars");
+  const { data, error, refetch } = useQuery({ queryKey: [type, "list", accounts], queryFn: () => foldersOf(type, accounts), placeholderData: keepPreviousData, ...FRESH });
+  useFresh(type);
+  const folders = useMemo(() => data?.map((stored): Folder => {
+    const [isOwn, owner, title] = [stored.accountId === ownAccount(), session?.accounts[stored.accountId]?.name ?? "", titleOf(stored)];
+    const { mayRead, mayReadItems, mayWrite, mayWriteAll } = stored.myRights;
+    return {
+      ...stored, key: keyOf(stored.accountId, stored.id), title, label: isOwn ? title : `${title} (${owner})`, colour: colourOf(stored), isOwn, owner,
+      mayRead: !!(mayRead ?? mayReadItems), mayWrite: !!(mayWrite ?? mayWriteAll),
+    };
+  }), [data, session]);
+  return { folders, error, refetch };
+}
+
+export function changeFolder(type: FolderType, { accountId, id }: Folder, patch: Patch) {
+  const shown = (list: Stored[]) => list.map((one) => (one.accountId === accountId && one.id === id ? { ...one, ...patch } : one));
+  return changing(type, () => update(type, accountId, id, patch), shown);
+}

@@ -1,0 +1,174 @@
+// The frame of an area: its folders at the side, or in a dialog where there is no room, and a bar above the rest.
+import { Button, Menu, NativeSelect, TextInput } from "@mantine/core";
+import { useMediaQuery } from "@mantine/hooks";
+import { createContext, lazy, type ReactNode, Suspense, useContext, useState } from "react";
+
+import { t } from "../../shared/language";
+import { ownAccount } from "../jmap/session";
+import { Icon, Tool } from "../shell/icon";
+import { changeFolder, colours, type Folder, type FolderType, keyOf } from "./folders";
+import { AskToRemove, Dialog, Form, FormEnd, tinted, useAction } from "./parts";
+import { attempt, changing, create, destroy, difference } from "./records";
+
+const Sharing = lazy(() => import("./sharing"));
+
+type Asked = { what: "edit"; folder?: Folder } | { what: "remove" | "share"; folder: Folder };
+
+const Closes = createContext(() => {});
+/** For what stands at the side: gives way to the rest after a choice. */
+export const useCloseSide = () => useContext(Closes);
+
+function wordsOf(type: FolderType) {
+  return {
+    Calendar: { all: t("Calendars"), add: t("New calendar"), loss: t("All events in it are deleted with it.") },
+    TaskList: { all: t("Lists of tasks"), add: t("New list"), loss: t("All tasks in it are deleted with it.") },
+    Notebook: { all: t("Notebooks"), add: t("New notebook"), loss: t("All notes in it are deleted with it.") },
+    AddressBook: { all: t("Address books"), add: t("New address book"), loss: t("All contacts in it are deleted with it.") },
+  }[type];
+}
+
+interface Props {
+  type: FolderType;
+  folders: Folder[] | undefined;
+  /** One folder is shown at a time. Without this each has a tick. */
+  choice?: { key: string | undefined; choose: (key: string) => void };
+  add?: { label: string; run: () => void };
+  side?: ReactNode;
+  bar: ReactNode;
+  children: ReactNode;
+}
+
+export function Frame({ type, folders = [], choice, add, side, bar, children }: Props) {
+  const isNarrow = useMediaQuery("(max-width: 62em)", false, { getInitialValueInEffect: false });
+  const [isOpen, setOpen] = useState(false);
+  const [asked, setAsked] = useState<Asked>();
+  const words = wordsOf(type);
+  const close = () => setAsked(undefined);
+  const ask = (next: Asked) => { setOpen(false); setAsked(next); };
+  const rows = (list: Folder[]) => (
+    <ul className="gw-folders">
+      {list.map((folder) => <Row key={folder.key} type={type} folder={folder} ask={ask}
+        choice={choice && { key: choice.key, choose: (key) => { setOpen(false); choice.choose(key); } }} />)}
+    </ul>
+  );
+  const shared = folders.filter((folder) => !folder.isOwn);
+  const list = (
+    <Closes value={() => setOpen(false)}>
+      {side}
+      <div className="gw-heading"><h2>{words.all}</h2><Tool icon="plus" label={words.add} onClick={() => ask({ what: "edit" })} /></div>
+      {rows(folders.filter((folder) => folder.isOwn))}
+      {shared.length > 0 && <><div className="gw-heading"><h2>{t("Shared with you")}</h2></div>{rows(shared)}</>}
+    </Closes>
+  );
+  const remove = ({ accountId, id }: Folder) =>
+    changing(type, () => destroy(type, accountId, id, { [type === "Calendar" ? "onDestroyRemoveEvents" : "onDestroyRemoveContents"]: true }));
+  return (
+    <div className="gw-frame">
+      {!isNarrow && (
+        <nav className="gw-side" aria-label={words.all}>
+          {add && <Button fullWidth mb="xs" leftSection={<Icon name="plus" />} onClick={add.run}>{add.label}</Button>}
+          {list}
+        </nav>
+      )}
+      <div className="gw-main">
+        <div className="gw-bar">
+          {isNarrow && <Tool icon="menu" label={words.all} onClick={() => setOpen(true)} />}
+          {bar}
+          {isNarrow && add && <Tool icon="plus" className="gw-add" label={add.label} onClick={add.run} />}
+        </div>
+        {children}
+      </div>
+      {isNarrow && isOpen && <Dialog title={words.all} size="xs" onClose={() => setOpen(false)}>{list}</Dialog>}
+      {asked?.what === "edit" && <FolderEditor type={type} folder={asked.folder} count={folders.length} onMade={choice?.choose} onClose={close} />}
+      {asked?.what === "remove" && (
+        <AskToRemove title={t("Delete “{name}”?", { name: asked.folder.title })} remove={() => remove(asked.folder)} onClose={close}>
+          {words.loss} {t("This cannot be undone.")}
+        </AskToRemove>
+      )}
+      {asked?.what === "share" && <Suspense><Sharing type={type} folder={asked.folder} onClose={close} /></Suspense>}
+    </div>
+  );
+}
+
+function Row({ type, folder, choice, ask }: Pick<Props, "type" | "choice"> & { folder: Folder; ask: (asked: Asked) => void }) {
+  const right = !folder.mayRead ? t("busy times only") : !folder.mayWrite && t("read only");
+  const name = (
+    <span className="gw-folder-name">
+      <span dir="auto">{folder.title}</span>
+      {!folder.isOwn && <small><bdi>{folder.owner}</bdi>{right && ` · ${right}`}</small>}
+    </span>
+  );
+  return (
+    <li style={tinted(folder.colour)} data-chosen={choice?.key === folder.key || undefined}>
+      {choice ? (
+        <button type="button" className="gw-folder" aria-current={choice.key === folder.key} onClick={() => choice.choose(folder.key)}>
+          {type !== "AddressBook" && <span className="gw-dot" />}{name}
+        </button>
+      ) : (
+        <label className="gw-folder">
+          <input type="checkbox" checked={folder.isVisible !== false} onChange={(event) => attempt(changeFolder(type, folder, { isVisible: event.target.checked }))} />
+          {name}
+        </label>
+      )}
+      {folder.id !== "company" && (
+        <Menu position="bottom-end" withInitialFocusPlaceholder={false}>
+          <Menu.Target><Tool icon="more" label={t("More for {name}", { name: folder.label })} /></Menu.Target>
+          <Menu.Dropdown>
+            <Menu.Item onClick={() => ask({ what: "edit", folder })}>{type === "AddressBook" ? t("Rename") : t("Name and colour")}</Menu.Item>
+            {folder.myRights.mayShare && <Menu.Item onClick={() => ask({ what: "share", folder })}>{t("Share")}</Menu.Item>}
+            {folder.myRights.mayDelete && !folder.isDefault && <Menu.Item onClick={() => ask({ what: "remove", folder })}>{t("Delete")}</Menu.Item>}
+          </Menu.Dropdown>
+        </Menu>
+      )}
+    </li>
+  );
+}
+
+function FolderEditor({ type, folder, count, onMade, onClose }: { type: FolderType; folder?: Folder; count: number; onMade?: (key: string) => void; onClose: () => void }) {
+  const before = { name: folder?.title ?? "", color: folder?.colour ?? colours()[count % colours().length][0] };
+  const [now, setNow] = useState(before);
+  const action = useAction();
+  const save = async () => {
+    const record = { name: now.name.trim(), ...(type !== "AddressBook" && { color: now.color }) };
+    if (folder) await changeFolder(type, folder, difference(before, record));
+    else {
+      const id = await changing(type, () => create(type, ownAccount(), record));
+      onMade?.(keyOf(ownAccount(), id));
+    }
+    onClose();
+  };
+  return (
+    <Dialog title={folder?.label ?? wordsOf(type).add} onClose={onClose}>
+      <Form onSubmit={() => action.run(save)}>
+        <TextInput label={t("Name")} required withAsterisk={false} dir="auto" data-autofocus value={now.name} onChange={(event) => setNow({ ...now, name: event.target.value })} />
+        {type !== "AddressBook" && (
+          <div role="radiogroup" aria-label={t("Colour")} className="gw-colours">
+            {colours().map(([color, name]) => (
+              <input key={color} type="radio" name="colour" aria-label={name} title={name} style={tinted(color)} checked={now.color === color} onChange={() => setNow({ ...now, color })} />
+            ))}
+          </div>
+        )}
+        <FormEnd action={action} onCancel={onClose} />
+      </Form>
+    </Dialog>
+  );
+}
+
+/** Where a record goes. One that exists stays in its account. */
+export function FolderChoice(props: { label: string; folders: Folder[]; accountId?: string; value: Folder; onChange: (folder: Folder) => void }) {
+  const open = props.folders.filter((folder) => folder.mayWrite && (props.accountId ?? folder.accountId) === folder.accountId);
+  if (open.length < 2) return null;
+  return (
+    <NativeSelect label={props.label} value={props.value.key} data={open.map(({ key, label }) => ({ value: key, label }))}
+      onChange={(event) => props.onChange(open.find(({ key }) => key === event.target.value)!)} />
+  );
+}
+
+export function Search({ label, value, onChange }: { label: string; value: string; onChange: (text: string) => void }) {
+  return (
+    <TextInput type="search" className="gw-search" id="gw-search" aria-label={label} placeholder={label} dir="auto" leftSection={<Icon name="search" size={16} />}
+      value={value} onChange={(event) => onChange(event.target.value)} />
+  );
+}
+
+export const focusSearch = () => document.getElementById("gw-search")?.focus();
