@@ -19,7 +19,7 @@ const TRIM_EVERY: u32 = 100;
 const MAX_TEXT: usize = 200;
 
 /// Something that a member has done.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Deed {
     /// Who.
     pub name: String,

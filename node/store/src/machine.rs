@@ -13,6 +13,7 @@ mod moving;
 pub(crate) mod names;
 mod objects;
 mod spool;
+mod submissions;
 mod sweep;
 
 pub(crate) use emails::has_old_uploads;
@@ -21,6 +22,7 @@ pub(crate) use emails::{MAX_EVENTS, TOLD};
 #[cfg(test)]
 pub(crate) use heir::PORTION as HANDED_OVER;
 pub(crate) use moving::{absent, export::export};
+pub(crate) use submissions::submissions;
 #[cfg(test)]
 pub(crate) use sweep::PORTION;
 pub(crate) use sweep::is_swept;
@@ -249,6 +251,7 @@ impl Step<'_> {
             SpoolUpdate { id, outcomes, due, report } => {
                 self.spool_update(id, outcomes, due, report.map(|report| *report), &bodies)
             }
+            ChangeSubmission(change) => self.change_submission(change, &bodies),
             SpoolRetry { id } => self.spool_retry(id),
             SpoolRemove { id } => self.spool_remove(id),
             ChangeObjects { mailbox, change } => self.change_objects(mailbox, change, &bodies),
@@ -265,6 +268,7 @@ impl Step<'_> {
             | Request::Quota { .. }
             | Spool { .. }
             | SpoolBody { .. }
+            | Submissions(_)
             | Request::Export(_)
             | Marks { .. }
             | Sort { .. }

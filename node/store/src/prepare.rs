@@ -84,6 +84,7 @@ fn take_messages(request: &mut Request) -> Vec<Message> {
         }
         Request::Deliver { message, .. }
         | Request::DeliverOnce { message, .. }
+        | Request::ChangeSubmission(crate::SubmissionChange::Add { message, .. })
         | Request::DeliverTo { message, .. } => vec![take(message)],
         Request::SpoolUpdate { report: Some(report), .. } => vec![take(&mut report.message)],
         Request::ChangeObjects { change, .. } => {

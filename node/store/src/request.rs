@@ -452,6 +452,12 @@ pub enum Request {
         /// How.
         change: EmailChange,
     },
+
+    // --- level 11, in a named store: not asked for while [`crate::Stores::level`] is below [`crate::Submission::LEVEL`] ---
+    /// Messages that users have handed in → [`Response::Submissions`]. Reads.
+    Submissions(crate::WhichSubmissions),
+    /// Hands one in, lets it go or calls it back → [`Response::Submissions`].
+    ChangeSubmission(crate::SubmissionChange),
 }
 
 /// What [`Request::ChangeFolder`] does.
@@ -531,6 +537,8 @@ impl Request {
             | Self::SpoolRemove { .. }
             // they are for a named store
             | Self::Sweep
+            | Self::Submissions(_)
+            | Self::ChangeSubmission(_)
             | Self::Moving(_)
             | Self::Export(_) => Vec::new(),
         }

@@ -154,6 +154,8 @@ pub enum Response {
     },
     /// Level 11. About emails.
     Emails(Box<AsOf<EmailAnswer>>),
+    /// Level 11. Messages that users have handed in.
+    Submissions(Vec<crate::Submission>),
 }
 
 /// Why a request was not done.

@@ -219,7 +219,7 @@ CREATE TABLE properties (
 ) WITHOUT ROWID;
 ";
 
-/// Emails, threads and uploads. Empty until all replicas know them.
+/// Emails, threads, uploads and submissions. Empty until all replicas know them.
 const STEP_6: &str = "
 CREATE TABLE email_mailboxes (
     mailbox         INTEGER PRIMARY KEY,
@@ -307,4 +307,25 @@ CREATE TABLE uploads (
     PRIMARY KEY (mailbox, body)
 ) WITHOUT ROWID;
 CREATE INDEX uploads_by_time ON uploads (at);
+
+-- messages that users have handed in; body and parcel (envelope and recipients) only while one is held
+CREATE TABLE submissions (
+    made        INTEGER PRIMARY KEY,
+    changed     INTEGER NOT NULL,
+    id          BLOB NOT NULL UNIQUE,
+    owner       BLOB NOT NULL,
+    key         BLOB NOT NULL,
+    sender      TEXT NOT NULL,
+    status      INTEGER NOT NULL,
+    forgotten   INTEGER NOT NULL DEFAULT 0,
+    send_at     INTEGER NOT NULL,
+    ended       INTEGER,
+    body        INTEGER,
+    deed        TEXT NOT NULL,
+    note        TEXT NOT NULL,
+    parcel      BLOB
+);
+CREATE INDEX submissions_by_owner ON submissions (owner, key);
+CREATE INDEX submissions_held ON submissions (send_at) WHERE status = 0;
+CREATE INDEX submissions_ended ON submissions (ended) WHERE ended IS NOT NULL;
 ";

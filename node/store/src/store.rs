@@ -349,6 +349,7 @@ impl Store {
                 | Request::DeliverOnce { .. }
                 | Request::DeliverTo { .. }
                 | Request::SpoolUpdate { .. }
+                | Request::ChangeSubmission(_)
                 | Request::ChangeObjects { .. }
                 | Request::ChangeEmails {
                     change: EmailChange::Create { .. } | EmailChange::Upload(_),
@@ -408,6 +409,7 @@ impl Request {
                 | Self::Quota { .. }
                 | Self::Spool { .. }
                 | Self::SpoolBody { .. }
+                | Self::Submissions(_)
                 | Self::Export(_)
                 | Self::Marks { .. }
                 | Self::Sort { .. }

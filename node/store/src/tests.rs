@@ -13,6 +13,7 @@ mod mutated;
 mod objects;
 mod reading;
 mod remembering;
+mod submissions;
 mod sweeping;
 
 use bytes::Bytes;

@@ -14,7 +14,7 @@ pub(crate) use command::decode_sasl;
 pub use command::{Auth, Chunk, Command, HeloName, MailFrom, RcptTo};
 pub use data::{ChunkReader, DataReader, Flaw};
 pub use line::{LineError, LineReader};
-pub use parameter::{BodyType, MAX_MAIL_LINE, MailParameters};
+pub use parameter::{BodyType, MAX_MAIL_LINE, MailParameters, RcptParameters};
 pub use reply::{Refused, Reply};
 pub use response::{Response, ResponseReader};
 pub use xtext::{decode_xtext, encode_xtext};

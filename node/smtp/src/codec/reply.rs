@@ -75,6 +75,8 @@ replies! {
     StoreUnavailable = 451, "4.3.0", "mail storage is not available at the moment, try again";
     /// The disk is full.
     DiskFull = 452, "4.3.1", "the disk is full or does not work, try again later";
+    /// A user has as many messages held as one may.
+    TooManyHeld = 452, "4.3.1", "too many of your messages wait to be sent later";
     /// Too many messages are being received at this moment.
     NoMemory = 452, "4.3.1", "too many messages at the moment, try again";
     /// Recipient limit.

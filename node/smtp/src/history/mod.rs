@@ -24,7 +24,7 @@ use posthouse_filter::{
     reports::{Received, Row},
     verdict::{Action, Verdict},
 };
-use posthouse_store::{DeliveryId, Envelope, FolderUse, MailboxId};
+use posthouse_store::{DeliveryId, Envelope, FolderUse, MailboxId, Submission};
 use serde::{Deserialize, Serialize};
 
 pub use correct::Corrected;
@@ -56,7 +56,7 @@ pub enum What {
     Postponed,
     /// The list of senders or the rules of a mailbox have decided where it goes.
     Sorted,
-    /// The rules of a mailbox keep no copy.
+    /// The rules of a mailbox keep no copy, or it was held and is called back.
     Discarded,
     /// An administrator has said that it was judged wrongly.
     Corrected,
@@ -154,6 +154,13 @@ impl Event {
         let to = owner.map(|one| directory.address_of(&one).unwrap_or_else(|| one.name.clone()));
         let (id, from, to) = (log_id(delivery), envelope.sender.clone(), Vec::from_iter(to));
         Self { id, at: at.0, from, to, ..Self::default() }
+    }
+
+    /// A message that was held goes to nobody.
+    pub(crate) fn cancelled(held: &Submission, at: Timestamp, why: &str) -> Self {
+        let (id, from, text) = (log_id(held.id), held.sender.clone(), why.to_owned());
+        tracing::info!(target: "mail", id, ?from, text, "cancelled");
+        Self { id, at: at.0, what: What::Discarded, from, text, ..Self::default() }
     }
 
     /// With what was decided about it.

@@ -13,6 +13,7 @@ mod describe;
 mod destinations;
 mod entry;
 mod handshakes;
+mod held;
 mod in_flight;
 mod local;
 mod meetings;
@@ -197,6 +198,7 @@ pub async fn run_sender(context: Arc<SenderContext>, stop: CancellationToken) {
         let began = clock.monotonic();
         // whoever does not lead any more begins nothing
         for store in context.stores.local().iter().filter(|store| store.has_lease()) {
+            context.release_due(store).await;
             start_due(&context, store, &tasks).await;
         }
         let rest = (clock.monotonic().saturating_sub(began) * REST).min(POLL);

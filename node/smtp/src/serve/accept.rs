@@ -6,7 +6,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use posthouse_cluster::GroupId;
+use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::{AccountId, Target};
 use posthouse_filter::{reports, results, rules::has_rules, verdict::Verdict};
 use posthouse_message::{Field, Header, decode_words};
@@ -21,6 +21,7 @@ use super::{
     noting,
     placing::Placing,
     recipient::{create_mailboxes, is_room, parse_remote, unavailable},
+    submit::Handed,
 };
 use crate::{
     codec::{Address, BodyType, Refused, Reply},
@@ -143,6 +144,7 @@ impl Context {
         peer: &Peer,
         user: Option<&User>,
         mut transaction: Transaction,
+        mut handed: Option<&mut Handed>,
     ) -> Answer {
         let size = transaction.message.len();
         let allowed = self.only_reports(user, &mut transaction).map_err(Refused::from);
@@ -151,7 +153,11 @@ impl Context {
         }
         let mut plan = Plan::of(&transaction);
         self.tell_apart(&mut plan);
-        let delivery = self.delivery(&plan, &transaction);
+        let delivery = match handed {
+            // the store knows a repetition
+            Some(_) => DeliveryId(self.env.random.u128()),
+            None => self.delivery(&plan, &transaction),
+        };
         let id = log_id(delivery);
         let (shown, outside) = (plan.shown.clone(), self.outside_of(&plan));
         // as it came: judging writes into it
@@ -179,17 +185,32 @@ impl Context {
         if user.is_none() && !outside.is_empty() && self.may_send(peer.address) {
             transaction.message = [OF_DEVICE.as_bytes(), &transaction.message].concat();
         }
+        let at = handed.as_ref().and_then(|handed| handed.dated);
+        let at = at.unwrap_or_else(|| self.env.clock.now());
         let prepared = match allowed {
-            Ok(()) => self.prepare(peer, user, &id, shown.as_deref(), &transaction).await,
+            Ok(()) => self.prepare(peer, user, (&id, at), shown.as_deref(), &transaction).await,
             Err(refused) => Err(refused),
         };
         let author =
             user.zip(prepared.as_ref().ok()).and_then(|(user, message)| self.author(user, message));
-        plan.relay.extend(author.as_deref().and_then(|author| self.sent_copy(author)));
-        let (reply, word) = match prepared {
-            Ok(message) if plan.len() == 0 => (self.read_report(message).await, None),
-            Ok(message) => (self.deliver(&transaction, plan, delivery, message).await, None),
-            Err(Refused { reply, word }) => (reply, word),
+        let filed_in = handed.as_ref().and_then(|handed| handed.filed_in);
+        let unfiled = author.as_deref().filter(|author| Some(MailboxId(author.id.0)) != filed_in);
+        plan.relay.extend(unfiled.and_then(|author| self.sent_copy(author)));
+        let deed = user.and_then(|user| self.deed(user, author.as_deref(), &transaction.message));
+        let (reply, word) = match (prepared, handed.as_deref_mut()) {
+            (Ok(message), Some(handed)) => match self.all_spooled(plan) {
+                Ok(recipients) => {
+                    let parcel = (envelope(&transaction, &message), recipients);
+                    let reply = self.hold(handed, (delivery, deed.clone()), parcel, message).await;
+                    (reply, handed.word().filter(|_| !reply.is_error()))
+                }
+                Err(reply) => (reply, None),
+            },
+            (Ok(message), None) if plan.len() == 0 => (self.read_report(message).await, None),
+            (Ok(message), None) => {
+                (self.deliver(&transaction, plan, delivery, message).await, None)
+            }
+            (Err(Refused { reply, word }), _) => (reply, word),
         };
         let refused = Refused { reply, word };
         self.note(peer, user, &transaction, (&id, size, &refused, verdict.as_ref()));
@@ -197,7 +218,10 @@ impl Context {
             match user {
                 Some(user) => {
                     self.learn_from(user, outside, &transaction);
-                    self.note_sent(user, author.as_deref(), &transaction.message);
+                    let has_gone = handed.is_none_or(|handed| handed.has_gone(delivery));
+                    if let Some(deed) = deed.filter(|_| has_gone) {
+                        self.note_sent(deed);
+                    }
                 }
                 None => self.harvest.forgive(peer.address),
             }
@@ -350,11 +374,10 @@ impl Context {
         &self,
         peer: &Peer,
         user: Option<&User>,
-        id: &str,
+        (id, at): (&str, Timestamp),
         shown: Option<&str>,
         transaction: &Transaction,
     ) -> Result<Vec<u8>, Refused> {
-        let at = self.env.clock.now();
         let sender = transaction.sender().map(ToString::to_string);
         let recipient = match transaction.recipients.as_slice() {
             [only] => Some(only.address.to_string()),
@@ -440,14 +463,7 @@ impl Context {
         if plan.len() > MAX_TARGETS {
             return Reply::TooManyRecipients;
         }
-        let parameters = &transaction.mail.parameters;
-        let mut envelope = Envelope {
-            sender: transaction.sender().map(ToString::to_string).unwrap_or_default(),
-            envelope_id: parameters.envelope_id.clone(),
-            return_full: parameters.return_full,
-            eight_bit: parameters.body == BodyType::EightBitMime || !message.is_ascii(),
-            utf8: parameters.utf8,
-        };
+        let mut envelope = envelope(transaction, &message);
         // the leader of a spool may run a program that refuses them
         let long = |r: &RelayRecipient| {
             r.address.rsplit_once('@').is_some_and(|(local, _)| local.len() > OLD_LOCAL_PART)
@@ -569,6 +585,17 @@ impl Context {
         Some(share)
     }
 
+    /// Everybody as a recipient in the spool.
+    fn all_spooled(&self, mut plan: Plan) -> Result<Vec<RelayRecipient>, Reply> {
+        if plan.len() > MAX_TARGETS {
+            return Err(Reply::TooManyRecipients);
+        }
+        for (mailbox, asked) in std::mem::take(&mut plan.local) {
+            plan.relay(self.spooled(mailbox, &asked).ok_or(Reply::StoreUnavailable)?);
+        }
+        if plan.relay.is_empty() { Err(Reply::NoReport) } else { Ok(plan.relay) }
+    }
+
     /// A mailbox as a recipient in the spool.
     fn spooled(&self, mailbox: MailboxId, asked: &Asked) -> Option<RelayRecipient> {
         let account = self.directory.account(AccountId(mailbox.0))?;
@@ -602,6 +629,17 @@ impl Context {
         plan.local.remove(&mailbox);
         plan.relay(recipient);
         true
+    }
+}
+
+fn envelope(transaction: &Transaction, message: &[u8]) -> Envelope {
+    let parameters = &transaction.mail.parameters;
+    Envelope {
+        sender: transaction.sender().map(ToString::to_string).unwrap_or_default(),
+        envelope_id: parameters.envelope_id.clone(),
+        return_full: parameters.return_full,
+        eight_bit: parameters.body == BodyType::EightBitMime || !message.is_ascii(),
+        utf8: parameters.utf8,
     }
 }
 

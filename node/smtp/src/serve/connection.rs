@@ -264,7 +264,7 @@ impl Connection {
                 let user = self.session.user();
                 match self.standing.as_ref().map(Standing::check) {
                     Some(Err(cause)) => Answer::Refused(put_out(&cause).into()),
-                    _ => self.context.accept(&self.peer, user, *transaction).await,
+                    _ => self.context.accept(&self.peer, user, *transaction, None).await,
                 }
             }
             Action::CancelSignOn => {

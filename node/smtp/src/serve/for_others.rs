@@ -69,15 +69,20 @@ impl Context {
         Some(RelayRecipient { address, original, notify: MAILBOX | SENT })
     }
 
-    /// Tells the members of a shared mailbox who has sent a message. Nobody waits for that.
-    pub(super) fn note_sent(&self, user: &User, author: Option<&Account>, message: &[u8]) {
+    /// What the members of a shared mailbox are told of a message that one of them sends.
+    pub(super) fn deed(
+        &self,
+        user: &User,
+        author: Option<&Account>,
+        message: &[u8],
+    ) -> Option<(MailboxId, Deed)> {
         let (mailbox, person) = match (author, user.acting) {
             (Some(author), _) => (author.id, user.account),
             (None, Some(person)) => (user.account, person),
-            (None, None) => return,
+            (None, None) => return None,
         };
         let is_shared = self.directory.account(mailbox).is_some_and(|one| one.is_shared_mailbox());
-        let Some(person) = self.directory.account(person).filter(|_| is_shared) else { return };
+        let person = self.directory.account(person).filter(|_| is_shared)?;
         let header = Header::of(message);
         let subject = header.all("Subject").next().map(|field| header.text(&field));
         let deed = Deed {
@@ -87,8 +92,13 @@ impl Context {
             subjects: subject.iter().map(|text| decode_words(text).trim().to_owned()).collect(),
             count: 1,
         };
+        Some((MailboxId(mailbox.0), deed))
+    }
+
+    /// Nobody waits for that.
+    pub(super) fn note_sent(&self, (mailbox, deed): (MailboxId, Deed)) {
         let (stores, now) = (self.stores.clone(), self.env.clock.now());
-        let note = async move { stores.note_deed(MailboxId(mailbox.0), &deed, now).await };
+        let note = async move { stores.note_deed(mailbox, &deed, now).await };
         self.env.spawner.spawn("note-sent", Box::pin(note));
     }
 }

@@ -19,6 +19,7 @@ mod records;
 mod rehearsal;
 mod sign_on;
 pub(crate) mod stream;
+mod submit;
 
 use std::{sync::Arc, time::Duration};
 

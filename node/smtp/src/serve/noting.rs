@@ -37,7 +37,7 @@ pub(super) fn cause(reply: Reply) -> String {
         TooLarge | TooLargeForAccount | HeaderTooLarge => "size",
         MailboxFull => "full",
         ScannerAway | NotJudged => "unchecked",
-        TooManyOutside | SendingLocked | TooManyRecipients | TooManyUnknown
+        TooManyOutside | TooManyHeld | SendingLocked | TooManyRecipients | TooManyUnknown
         | TooManyConnections => "limit",
         SenderNotYours | FromNotYours | OwnDomainOnly | MayNotWrite | NotFromOutside
         | SignOnRequired | TlsRequired => "rights",

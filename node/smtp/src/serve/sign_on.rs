@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use posthouse_auth::{Exchange, Identity, Reason, Step};
-use posthouse_directory::{Domain, key};
+use posthouse_auth::{Exchange, Reason, Step};
+use posthouse_directory::{Account, AccountId, Domain, key};
 
-use super::connection::Connection;
+use super::{Context, connection::Connection};
 use crate::{
     codec::{Auth, Reply},
     session::{SignOn, User},
@@ -58,19 +58,21 @@ impl Connection {
                     return SignOn::Failed(Reply::TooManyOfUser);
                 }
                 self.standing = Some(self.context.auth.watch(&identity, &self.origin()));
-                SignOn::Done(self.user(&identity), last.unwrap_or_default())
+                let acting = identity.acting.as_ref().map(|person| person.id);
+                SignOn::Done(self.context.user(&identity.account, acting), last.unwrap_or_default())
             }
             Step::Failed(reason) => SignOn::Failed(reply(&reason)),
         }
     }
+}
 
-    fn user(&self, identity: &Identity) -> User {
-        let (account, directory) = (identity.account.id, &self.context.directory);
-        let largest = directory.own_mail_limits(account).message_bytes;
-        let own = |domain: &Arc<Domain>| domain.id == identity.account.domain;
-        let home = directory.domains().into_iter().find(own);
+impl Context {
+    /// What SMTP has to know of somebody who has signed on.
+    pub(super) fn user(&self, account: &Account, acting: Option<AccountId>) -> User {
+        let largest = self.directory.own_mail_limits(account.id).message_bytes;
+        let own = |domain: &Arc<Domain>| domain.id == account.domain;
+        let home = self.directory.domains().into_iter().find(own);
         let home = home.map(|domain| domain.name.clone()).unwrap_or_default();
-        let acting = identity.acting.as_ref().map(|person| person.id);
-        User { account, acting, name: identity.account.name.clone(), largest, home }
+        User { account: account.id, acting, name: account.name.clone(), largest, home }
     }
 }

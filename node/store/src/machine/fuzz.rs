@@ -32,6 +32,7 @@ const INVARIANTS: &[&str] = &[
         used_items <> (SELECT total(items) FROM folders WHERE mailbox = m.id)
         OR used_bytes <> (SELECT total(size) FROM folders WHERE mailbox = m.id)",
     "SELECT 1 FROM bodies b WHERE refs <> (SELECT count(*) FROM items WHERE body = b.id)
+        + (SELECT count(*) FROM submissions WHERE body = b.id)
         + (SELECT count(*) FROM spool WHERE body = b.id)",
     "SELECT 1 FROM items WHERE body NOT IN (SELECT id FROM bodies)",
     "SELECT 1 FROM items WHERE folder NOT IN (SELECT id FROM folders)",
@@ -124,6 +125,7 @@ pub(crate) fn seeds() -> Vec<Bytes> {
     let deferred = SpoolOutcome::Deferred { error: "450 later".into(), delay_reported: true };
     let local = vec![LocalRecipient { mailbox: ANNA, address: "a@x.test".into() }];
     let report = Report { local, relay: vec![relay("c@y.test")], message: message() };
+    let letter = crate::Outgoing::new(1, "a@x.test", &["b@y.test".into()], b"\r\nx\r\n".to_vec());
     let mut requests = vec![
         append(ANNA, "INBOX", &["new", "newer"]),
         deliver(),
@@ -175,6 +177,21 @@ pub(crate) fn seeds() -> Vec<Bytes> {
             new_name: "c".into(),
             replace: true,
             only: Only::Folder(7),
+        }),
+        Request::ChangeSubmission(crate::SubmissionChange::Add {
+            id: crate::DeliveryId(1),
+            holding: crate::Holding {
+                owner: ANNA,
+                key: 1,
+                known: Vec::new(),
+                until: None,
+                note: "{}".into(),
+            }
+            .into(),
+            deed: String::new(),
+            envelope: letter.envelope,
+            recipients: letter.recipients,
+            message: letter.message,
         }),
         Request::SpoolRetry { id: None },
         Request::SpoolRemove { id: SpoolId(1) },

@@ -146,6 +146,17 @@ impl Step<'_> {
         if relay.is_empty() {
             return Ok(None);
         }
+        self.enqueue(delivery, &envelope, relay, body_row).map(Some)
+    }
+
+    /// Makes an entry of the spool, which takes over one reference to the body.
+    pub(super) fn enqueue(
+        &mut self,
+        delivery: Option<DeliveryId>,
+        envelope: &Envelope,
+        relay: Vec<RelayRecipient>,
+        body_row: i64,
+    ) -> Result<SpoolId, Stop> {
         if let Some(delivery) = delivery {
             self.note_delivery(Whom::Spool, delivery)?;
         }
@@ -168,12 +179,12 @@ impl Step<'_> {
             signed(id),
             signed(self.at.0),
             body_row,
-            postcard::to_stdvec(&envelope)?,
+            postcard::to_stdvec(envelope)?,
             postcard::to_stdvec(&recipients)?,
             delivery.map(|delivery| delivery.0.to_be_bytes())
         ])?;
         self.events.push(Event::Spool);
-        Ok(Some(SpoolId(id)))
+        Ok(SpoolId(id))
     }
 
     /// Messages that go out with a change of something else.

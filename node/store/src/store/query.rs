@@ -106,6 +106,7 @@ pub(crate) fn from_index(
             read::keywords(db, &read::folder(db, mailbox, folder)?)
         }
         Request::Quota { mailbox } => read::quota(db, mailbox),
+        Request::Submissions(which) => crate::machine::submissions(db, &which),
         Request::Spool { after, limit, due } => read::spool(db, after, limit, due),
         Request::ObjectFolders { mailbox, viewer } => read::object_folders(db, mailbox, viewer),
         Request::ObjectChanges { mailbox, folder, since, limit } => {

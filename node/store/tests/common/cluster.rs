@@ -18,6 +18,8 @@ use super::wires::Wires;
 pub(crate) struct Places {
     pub(crate) stores: Mutex<BTreeMap<GroupId, Vec<NodeId>>>,
     pub(crate) mailboxes: Mutex<BTreeMap<MailboxId, GroupId>>,
+    /// `None`: the first one with clusters.
+    pub(crate) level: Mutex<Option<u32>>,
 }
 
 impl Locate for Places {
@@ -34,7 +36,7 @@ impl Locate for Places {
     }
 
     fn level(&self) -> u32 {
-        2
+        self.level.lock().unwrap_or(2)
     }
 }
 

@@ -1,0 +1,58 @@
+//! Messages that their senders have held: into the spool when their time has come.
+
+use posthouse_directory::AccountId;
+use posthouse_filter::rules::sending::is_locked;
+use posthouse_store::{
+    Deed, MailboxId, Request, Response, Store, Submission, SubmissionChange, WhichSubmissions,
+};
+
+use super::SenderContext;
+use crate::history::Event;
+
+impl SenderContext {
+    /// What fails is due again in the next round, for whoever leads then.
+    pub(super) async fn release_due(&self, store: &Store) {
+        if self.stores.level() < Submission::LEVEL {
+            return;
+        }
+        let now = self.env.clock.now();
+        let asked = store.request(Request::Submissions(WhichSubmissions::Due(now))).await;
+        let Ok(Response::Submissions(due)) = asked else { return };
+        for held in due {
+            let hindrance = self.hindrance(AccountId(held.owner.0));
+            let change = match hindrance {
+                Some(_) => SubmissionChange::Cancel(held.id),
+                None => SubmissionChange::Release(held.id),
+            };
+            match (store.request(Request::ChangeSubmission(change)).await, hindrance) {
+                (Ok(Response::Submissions(_)), None) => self.note_released(&held),
+                (Ok(Response::Submissions(_)), Some(why)) => {
+                    let event = Event::cancelled(&held, now, why);
+                    self.history.iter().for_each(|history| history.note(event.clone()));
+                }
+                // called back at the last moment
+                (Ok(_), _) => {}
+                (Err(_), _) => return,
+            }
+        }
+    }
+
+    /// Whoever stops a stolen account stops what it has left waiting.
+    fn hindrance(&self, owner: AccountId) -> Option<&'static str> {
+        let now = self.env.clock.now();
+        if self.directory.account(owner).is_none_or(|account| account.has_left(now)) {
+            return Some("it was held, and its sender's account is disabled or removed");
+        }
+        is_locked(&self.directory, owner).then_some("it was held, and its sender is locked")
+    }
+
+    /// Tells the members of a shared mailbox who has sent it. Nobody waits for that.
+    fn note_released(&self, held: &Submission) {
+        let Ok((mailbox, deed)) = serde_json::from_str::<(MailboxId, Deed)>(&held.deed) else {
+            return;
+        };
+        let (stores, now) = (self.stores.clone(), self.env.clock.now());
+        let note = async move { stores.note_deed(mailbox, &deed, now).await };
+        self.env.spawner.spawn("note-sent", Box::pin(note));
+    }
+}
