@@ -5,7 +5,8 @@ use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{exact::*, *};
 use crate::{
-    Query, Response, Store, StoreOptions,
+    Among, EmailAnswer, EmailQuery, EmailQuestion, Filter, Query, Response, Start, Store,
+    StoreOptions, TextIn,
     tests::{BOB, new_item},
 };
 
@@ -67,9 +68,20 @@ async fn a_store_indexes_by_itself_finds_what_reading_finds_and_removes_the_file
     }
     let documents = Connection::open(file(BOB)).map(|db| file::highest(&db).unwrap());
     assert_eq!(documents.unwrap(), 120);
-    let words = Words { field: Field::From, text: "a@b.test".into() };
-    let found = store.bodies_with(BOB, &words).await.unwrap().unwrap();
-    assert_eq!((found.bodies.len(), found.complete), (120, true));
+    for (place, expected) in [(TextIn::From, 120), (TextIn::Subject, 0)] {
+        let question = EmailQuestion::Query(Box::new(EmailQuery {
+            filter: Filter::Words(place, "a@b.test".into()),
+            sort: Vec::new(),
+            collapse: false,
+            start: Start::Position(0),
+            limit: 500,
+            total: false,
+        }));
+        let asked = store.request(Request::Emails { mailbox: BOB, among: Among::All, question });
+        let Ok(Response::Emails(answer)) = asked.await else { panic!() };
+        let EmailAnswer::Listed(listed) = &answer.value else { panic!("{answer:?}") };
+        assert_eq!((listed.ids.len(), answer.complete), (expected, true));
+    }
 
     store.request(Request::DiscardMailbox { mailbox: BOB }).await.unwrap();
     until("removed", || !file(BOB).exists()).await;
