@@ -14,6 +14,7 @@ macro_rules! say {
 }
 
 mod accounts;
+mod appearance;
 mod auth;
 mod backup;
 mod calendars;
@@ -191,6 +192,9 @@ enum Command {
     /// The server that takes mail for outside, where this one cannot send it there itself.
     #[command(subcommand)]
     Relay(relay::RelayCommand),
+    /// What the webmail looks like, and what users may do there.
+    #[command(subcommand)]
+    Appearance(appearance::AppearanceCommand),
     /// Settings of the whole domain.
     #[command(subcommand)]
     Setting(system::SettingCommand),
@@ -306,6 +310,7 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
         Command::Pickup(command) => named::pickup(&session, command).await,
         Command::Network(command) => named::network(&session, command).await,
         Command::Time(command) => named::time(&session, command).await,
+        Command::Appearance(command) => appearance::appearance(&session, command).await,
         Command::Relay(command) => relay::relay(&session, command).await,
         Command::Setting(command) => system::setting(&session, command).await,
         Command::Cluster(cluster::ClusterCommand::Recover(order)) => {

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use axum::{
     extract::{FromRequestParts, MatchedPath, Request, State},
-    http::{StatusCode, header, request::Parts},
+    http::{HeaderMap, StatusCode, header, request::Parts},
     middleware::Next,
     response::{IntoResponse, Response},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_auth::{Identity, Step};
+use posthouse_auth::{Computer, Identity, Step};
 use posthouse_directory::{Account, Actor, DomainId, Kind, Rights, key};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -64,6 +64,8 @@ pub struct Caller {
     pub mechanism: String,
     /// Whether it was an application password: it is kept in some device, and administers and changes nothing.
     pub(crate) reads_only: bool,
+    /// Whose computer the session is at.
+    pub(crate) computer: Computer,
 }
 
 impl Caller {
@@ -74,6 +76,7 @@ impl Caller {
             account: None,
             mechanism: "local token".to_owned(),
             reads_only: false,
+            computer: Computer::Unknown,
         }
     }
 
@@ -84,7 +87,18 @@ impl Caller {
             mechanism: identity.mechanism.name().to_owned(),
             account: Some(identity.account),
             reads_only: false,
+            computer: Computer::Unknown,
         }
+    }
+
+    /// Whose session the request's cookie names.
+    pub(crate) fn by_cookie(context: &Context, peer: &Peer, headers: &HeaderMap) -> Option<Self> {
+        let token = session_token(headers)?;
+        let identity = context.auth.session(token, peer.address())?;
+        Some(Self {
+            computer: context.auth.session_computer(token),
+            ..Self::from_identity(identity)
+        })
     }
 
     /// Refuses who has not what an operation needs.
@@ -195,6 +209,13 @@ async fn admit(context: &Context, request: &Parts) -> Result<Option<Caller>, Pro
     if path.is_some_and(|path| api::changes_settings(&request.method, path)) {
         api::check_writable(context)?;
     }
+    // pages read by themselves; what changes something is asked for by people
+    if !request.method.is_safe()
+        && let (Some(token), Some(peer)) =
+            (session_token(&request.headers), request.extensions.get::<Peer>())
+    {
+        context.auth.session_used(token, peer.address()).await;
+    }
     Ok(Some(caller))
 }
 
@@ -216,9 +237,7 @@ pub(crate) async fn authenticate(
     if let Some(token) = credentials(request, "basic") {
         return basic(context, &peer, token).await.map(Some);
     }
-    Ok(session_token(&request.headers)
-        .and_then(|token| context.auth.session(token, peer.address()))
-        .map(Caller::from_identity))
+    Ok(Caller::by_cookie(context, &peer, &request.headers))
 }
 
 /// Name and password of this one request. No session comes of it.
@@ -247,7 +266,7 @@ fn credentials<'a>(request: &'a Parts, scheme: &str) -> Option<&'a str> {
 }
 
 /// The session token of the request's cookie.
-pub(crate) fn session_token(headers: &axum::http::HeaderMap) -> Option<&str> {
+pub(crate) fn session_token(headers: &HeaderMap) -> Option<&str> {
     headers
         .get_all(header::COOKIE)
         .iter()

@@ -14,6 +14,7 @@ mod headers;
 mod health;
 mod kdc_proxy;
 mod peer;
+mod places;
 mod problem;
 mod profile;
 mod programs;
@@ -47,6 +48,7 @@ pub use context::{
 pub use discovery::discovery;
 pub use headers::REQUEST_HEADER;
 pub use peer::Peer;
+pub use places::for_administration;
 pub use problem::{Input, Problem};
 pub use programs::beside;
 pub use redirect::redirect_to_https;
@@ -60,11 +62,12 @@ use axum::Router;
 
 /// Everything that a node answers over HTTP once it is set up: pages, `/api/v1`, `/metrics`, `/healthz`, `/readyz`.
 pub fn router(context: Arc<Context>) -> Router {
-    pages(
+    assets::around(
         api::router(context.clone())
             .merge(health::router(context.clone()))
             .merge(sts::router(context.clone()))
             .merge(discovery(&context.host))
-            .merge(kdc_proxy::router(context)),
+            .merge(kdc_proxy::router(context.clone())),
+        Some(context),
     )
 }

@@ -1,15 +1,17 @@
 //! JMAP over the same listener: for our pages by their cookie, for other programs by name and password.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     Router,
+    body::Body,
     extract::{Request, State},
     http::{HeaderName, HeaderValue, StatusCode, header},
     middleware::{Next, from_fn, from_fn_with_state},
     response::{IntoResponse, Response},
 };
-use posthouse_auth::{Identity, Service};
+use futures_util::StreamExt;
+use posthouse_auth::{Identity, Origin, Service};
 use posthouse_directory::key;
 use tower_http::{compression::CompressionLayer, timeout::RequestBodyTimeoutLayer};
 
@@ -17,6 +19,9 @@ use crate::{Context, Peer, access, headers, programs};
 
 /// Names the release in each answer: a page that has been open since before an update offers to load itself anew.
 const RELEASE: HeaderName = HeaderName::from_static("x-posthouse-release");
+
+/// How often the session of an open event source is looked at.
+const LOOK: Duration = Duration::from_secs(10);
 
 /// Pages with the answers of `jmap` beside them. Each request to it carries the client's address, and the [`Identity`] of whoever signed on.
 pub fn with_jmap(pages: Router, jmap: Router, context: Arc<Context>) -> Router {
@@ -42,24 +47,42 @@ async fn identify(
     {
         return problem.into_response();
     }
+    let session = access::session_token(sent).filter(|_| basic.is_none()).map(str::to_owned);
+    let origin = peer.origin_for(if basic.is_some() { Service::Jmap } else { Service::Http });
     let identity: Option<Identity> = match basic {
-        Some(token) => programs::sign_on(&context, peer.origin_for(Service::Jmap), &token).await,
-        None => {
-            access::session_token(sent).and_then(|one| context.auth.session(one, peer.address()))
-        }
+        Some(token) => programs::sign_on(&context, origin.clone(), &token).await,
+        None => session.as_ref().and_then(|token| context.auth.session(token, origin.address)),
     };
     let release = identity.as_ref().and_then(|_| HeaderValue::from_str(&context.version).ok());
-    if let Some(identity) = identity {
+    if let Some(identity) = identity.clone() {
         peer.signed_on(identity.account.id, context.directory.integer(key::SESSIONS_PER_ADDRESS));
         request.extensions_mut().insert(identity);
         request.extensions_mut().insert(peer.address());
     }
     let mut response = next.run(request).await;
     response.headers_mut().extend(release.map(|value| (RELEASE, value)));
+    let kind = response.headers().get(header::CONTENT_TYPE);
+    let is_endless = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/event-stream"));
+    if let Some(identity) = identity.filter(|_| is_endless) {
+        let over = over(context, identity, origin, session);
+        return response.map(|body| Body::from_stream(body.into_data_stream().take_until(over)));
+    }
     // a browser would ask its user, beside the page that does
     if response.status() == StatusCode::UNAUTHORIZED && !is_browser {
         let ask = HeaderValue::from_static(programs::ASK);
         response.headers_mut().insert(header::WWW_AUTHENTICATE, ask);
     }
     response
+}
+
+/// Waits until somebody is signed on no longer: no news go to him then.
+async fn over(context: Arc<Context>, identity: Identity, origin: Origin, session: Option<String>) {
+    let standing = context.auth.watch(&identity, &origin);
+    let left = async {
+        while session.as_ref().is_none_or(|one| context.auth.session(one, origin.address).is_some())
+        {
+            tokio::time::sleep(LOOK).await;
+        }
+    };
+    tokio::select! { _ = standing.ended() => {}, () = left => {} }
 }

@@ -75,7 +75,7 @@ async fn strangers_are_refused_every_operation_but_signing_on() {
     }
     let strangers: Vec<&str> =
         OPERATIONS.iter().filter(|one| one.need == Need::Nobody).map(|one| one.path).collect();
-    assert_eq!(strangers, ["/setup", "/session", "/session/negotiate"]);
+    assert_eq!(strangers, ["/setup", "/session", "/session/negotiate", "/start", "/logos/{name}"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -300,6 +300,11 @@ impl Connection {
             None => return self.fail("sign on first").await,
         };
         let directory = &self.context.directory;
+        if let Command::Put(_, text) | Command::Check(text) = &command
+            && let Some(why) = posthouse_filter::rules::forbidden(directory, owner, text)
+        {
+            return self.say(&format!("NO {}\r\n", written(&why))).await;
+        }
         let done = run(command, owner.0, &scripts(directory, owner.0));
         if done.passes_on {
             tracing::info!(target: "security", account = ?owner.0, address = %self.origin.address, "a new mail rule passes mail on");

@@ -5,7 +5,7 @@ mod support;
 
 use std::time::Duration;
 
-use posthouse_directory::{Actor, Change, Relay, RelayTls};
+use posthouse_directory::{Actor, Allow, Appearance, Change, Relay, RelayTls};
 use posthouse_filter::rules::Stored;
 use support::{
     NextHop, Script, Site,
@@ -139,4 +139,30 @@ async fn who_is_still_at_the_old_server_is_asked_for_there() {
     client.expect("ETRN @example.test", 250).await;
     assert!(old.wait(2).await[1].contains("Subject: kept"));
     site.wait_for_spool(<[_]>::is_empty).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_a_domain_forbids_is_not_done_and_no_mail_is_lost_by_it() {
+    let site = Site::new().await;
+    site.dns.domain("far.test", "127.0.0.6");
+    let hop = NextHop::start("127.0.0.6", site.remote_port, POLITE).await;
+    let script = "require \"vacation\";
+         if header :is \"subject\" \"gone\" { vacation \"On holiday\"; discard; }
+         else { redirect \"ben@example.test\"; redirect \"friend@far.test\"; }";
+    rules(&site, "anna", script).await;
+    let no = Some(false);
+    for (subject, allow, kept) in [
+        ("out", Allow { forward_outside: no, ..Allow::default() }, 1),
+        ("off", Allow { rules: no, ..Allow::default() }, 2),
+        ("gone", Allow { rules: no, ..Allow::default() }, 3),
+    ] {
+        change(&site, Appearance { allow, ..Appearance::default() }.set(None)).await;
+        site.transfer().await.mail("pal@far.test", &["anna@example.test"], &mail(subject)).await;
+        site.wait_for_inbox("anna", kept).await;
+    }
+    hop.wait(1).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+    let (sent, of_ben) = (hop.wait(1).await, site.wait_for_inbox("ben", 1).await);
+    assert!(matches!(&*sent, [answer] if answer.contains("On holiday")), "{sent:?}");
+    assert!(matches!(&*of_ben, [one] if one.contains("Subject: out")), "{of_ben:?}");
 }

@@ -87,9 +87,13 @@ pub(super) async fn run(
     let updates = cluster::Updates::new(cluster.clone());
     let control = (cluster.control(), updates.control());
     let (lessons, pending) = Lessons::new();
-    let (starter, mail) =
+    let (mut starter, mail) =
         Starter::new(&node, &parts, sources, control, (&cluster, history, lessons, stop.clone()))?;
     let mut bound = super::places(&listeners)?;
+    // the system may have chosen it
+    if let Some((_, address)) = bound.iter().find(|(port, _)| *port == Port::Https) {
+        starter.https_port = address.port();
+    }
     bound.push((Port::Nodes, node.open.links.local_addr()));
     // Only now: the command line that finds these addresses needs the token, too.
     super::publish(node.layout, &bound)?;
@@ -226,7 +230,11 @@ impl Starter {
             // the links listen there
             Port::Nodes => {}
             Port::Https | Port::Admin => {
-                let (router, options) = (self.http.clone(), self.options(Some(self.tls.clone())));
+                let (mut router, options) =
+                    (self.http.clone(), self.options(Some(self.tls.clone())));
+                if port == Port::Admin {
+                    router = posthouse_http::for_administration(router, self.https_port);
+                }
                 tasks.spawn(async move {
                     let outcome = posthouse_http::serve(listener, options, router, stop).await;
                     (name, outcome.map_err(Into::into))

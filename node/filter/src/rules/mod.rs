@@ -1,5 +1,6 @@
 //! What people have decided about mail: lists of senders, rules of the administrator, and the users' own rules, which are Sieve.
 
+mod allowed;
 mod answer;
 mod condition;
 mod forms;
@@ -14,6 +15,7 @@ mod tests;
 use posthouse_directory::{Directory, network_names};
 use uuid::Uuid;
 
+pub use allowed::forbidden;
 pub use condition::{Condition, How, Seen};
 pub use forms::{Action, Away, UserRule, UserRules};
 pub use own::{Decision, InUse, MAX_RULES, MailRule, Own, mail_rules, set_mail_rules};

@@ -66,6 +66,12 @@ pub(crate) struct Page {
     /// At most so many, up to 1,000.
     #[serde(default = "Page::default_limit")]
     limit: usize,
+    /// What the whole list is sorted by; login names if missing.
+    #[param(inline)]
+    sort: Option<super::order::SortBy>,
+    /// From the end, with `sort`.
+    #[serde(default)]
+    descending: bool,
 }
 
 impl Page {
@@ -205,14 +211,18 @@ pub(crate) fn list_some(
     {
         return (Vec::new(), 0);
     }
-    context.directory.list(&Listing {
+    let listing = Listing {
         domain: caller.only_domain().or(wanted),
         contains: page.search.chars().take(validate::LINE).collect(),
         kind: Some(kind),
         offset: page.offset,
         limit: page.limit.min(Page::MAX),
         ..which
-    })
+    };
+    match page.sort {
+        Some(sort) => sort.list(context, &listing, page.descending),
+        None => context.directory.list(&listing),
+    }
 }
 
 /// An account of a kind, if the caller sees it.

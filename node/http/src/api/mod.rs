@@ -3,6 +3,7 @@
 mod above;
 mod accounts;
 mod aliases;
+mod appearance;
 mod audit;
 mod backups;
 mod bounds;
@@ -24,10 +25,12 @@ mod imports;
 mod join;
 mod keytab;
 mod leavers;
+mod logos;
 mod mapping;
 mod messages;
 pub(crate) mod negotiate;
 mod networks;
+mod order;
 mod people;
 mod photos;
 mod pickups;
@@ -44,6 +47,7 @@ mod settings;
 mod setup;
 mod sharing;
 mod sources;
+mod start;
 mod status;
 mod templates;
 mod times;
@@ -65,6 +69,7 @@ pub use failures::{FailureList, FailureView};
 #[doc(hidden)]
 pub use imports::fuzz_table;
 pub(crate) use session::refused;
+pub(crate) use start::Start;
 pub use tls::{
     CERTIFICATE_ORDERS, CLIENT_AUTHORITY, CLIENT_CERTIFICATE, Ending, KeyPair, OrderedNames,
     Ordering,
@@ -118,6 +123,9 @@ operations! {
     GET    "/setup"                    Nobody         setup::setup_state;
     POST   "/session"                  Nobody         session::sign_on;
     GET    "/session/negotiate"        Nobody         negotiate::negotiate;
+    GET    "/start"                    Nobody         start::start;
+    GET    "/logos/{name}"             Nobody         logos::get_logo;
+    POST   "/session/activity"         SignedOn       session::activity;
     GET    "/session"                  SignedOn       session::who_am_i;
     DELETE "/session"                  SignedOn       session::sign_off;
     GET    "/session/failures"         SignedOn       session::own_failures;
@@ -138,6 +146,12 @@ operations! {
     GET    "/domains/{id}/records"     SeeAccounts    messages::domain_records;
     GET    "/domains/{id}/senders"     SeeAccounts    wishes::get_domain_senders;
     PUT    "/domains/{id}/senders"     ChangeAccounts wishes::put_domain_senders;
+    GET    "/domains/{id}/appearance"  SeeAccounts    appearance::get_domain_appearance;
+    PUT    "/domains/{id}/appearance"  ChangeAccounts appearance::put_domain_appearance;
+    PUT    "/domains/{id}/appearance/logo" ChangeAccounts logos::put_domain_logo;
+    GET    "/appearance"               SeeAccounts    appearance::get_appearance;
+    PUT    "/appearance"               Full           appearance::put_appearance;
+    PUT    "/appearance/logo"          Full           logos::put_logo;
     GET    "/senders"                  Read           wishes::get_senders;
     PUT    "/senders"                  Full           wishes::put_senders;
     GET    "/mail-rules"               Read           wishes::get_mail_rules;
@@ -364,6 +378,7 @@ const WITHOUT_MAJORITY: &[(&str, &str)] = &[
     ("POST", "/updates/revert"),
     ("POST", "/session"),
     ("DELETE", "/session"),
+    ("POST", "/session/activity"),
 ];
 
 /// Whether an operation changes settings.

@@ -42,6 +42,16 @@ pub(crate) struct Negotiation {
     exchange: Exchange,
 }
 
+fn offered(context: &Context, peer: &Peer) -> Vec<Scheme> {
+    let names = context.auth.offered(&peer.origin());
+    Scheme::ALL.into_iter().filter(|scheme| names.contains(&scheme.name())).collect()
+}
+
+/// Whether it is worth trying for this client.
+pub(super) fn is_offered(context: &Context, peer: &Peer) -> bool {
+    !offered(context, peer).is_empty()
+}
+
 /// Signs on with a Kerberos ticket (RFC 4559), or by NTLM where it is on. Without a token the answer asks for one.
 #[utoipa::path(get, path = "/session/negotiate", tag = "session",
     responses((status = 200, body = WhoAmI), (status = 401, description = "Token wanted, or refused")))]
@@ -51,8 +61,7 @@ pub(crate) async fn negotiate(
     version: Version,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let names = context.auth.offered(&peer.origin());
-    let offered: Vec<_> = Scheme::ALL.into_iter().filter(|s| names.contains(&s.name())).collect();
+    let offered = offered(&context, &peer);
     if offered.is_empty() {
         return Err(refused(&Reason::NotAvailable("Negotiate".to_owned())));
     }

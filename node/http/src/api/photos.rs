@@ -15,7 +15,7 @@ use super::accounts;
 use crate::{Caller, Context, Problem, problem::At};
 
 /// How every JPEG begins.
-const JPEG: &[u8] = &[0xff, 0xd8, 0xff];
+pub(super) const JPEG: &[u8] = &[0xff, 0xd8, 0xff];
 
 /// The photo of a user.
 #[utoipa::path(get, path = "/users/{id}/photo", tag = "users", params(("id" = Uuid, Path)),

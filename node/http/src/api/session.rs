@@ -65,11 +65,16 @@ pub(crate) struct WhoAmI {
     version: String,
     /// Host name of this node.
     host: String,
+    /// Seconds without a key or a click after which the session ends, if it does.
+    idle_seconds: Option<u64>,
+    /// Whether others use this computer: nothing is kept in its browser.
+    public: bool,
 }
 
-fn view(context: &Context, caller: &Caller) -> WhoAmI {
+pub(super) fn view(context: &Context, caller: &Caller) -> WhoAmI {
     let account = caller.account.as_deref();
     let user = account.and_then(|account| account.user());
+    let terms = account.map(|one| context.auth.session_terms(one.domain, caller.computer));
     WhoAmI {
         id: account.map(|account| account.id.0),
         name: account.map_or("command line", |account| &account.name).to_owned(),
@@ -82,6 +87,8 @@ fn view(context: &Context, caller: &Caller) -> WhoAmI {
         can_change_password: account.is_some_and(|one| context.auth.can_change_password(one)),
         version: context.version.clone(),
         host: context.host.clone(),
+        idle_seconds: terms.and_then(|terms| terms.idle).map(|idle| idle.as_secs()),
+        public: caller.computer == Computer::Public,
     }
 }
 
@@ -178,7 +185,7 @@ pub(crate) async fn start_session(
         context.auth.end_session(old).await;
     }
     let cookie = new_cookie(context, &identity, seat).await.map_err(|reason| refused(&reason))?;
-    let caller = Caller::from_identity(identity);
+    let caller = Caller { computer: seat.computer, ..Caller::from_identity(identity) };
     if caller.rights > Rights::None {
         let text = format!("signed on as administrator from {}", seat.address);
         note(context, &caller, text).await?;
@@ -223,6 +230,14 @@ fn cookie(token: &str, max_age: Option<u64>) -> String {
 #[utoipa::path(get, path = "/session", tag = "session", responses((status = 200, body = WhoAmI)))]
 pub(crate) async fn who_am_i(State(context): State<Arc<Context>>, caller: Caller) -> Json<WhoAmI> {
     Json(view(&context, &caller))
+}
+
+/// Says that somebody has pressed a key or clicked: the idle time of the session begins anew. So it does with every operation that changes
+/// something, and with nothing that only reads.
+#[utoipa::path(post, path = "/session/activity", tag = "session", responses((status = 204, description = "Noted")))]
+pub(crate) async fn activity() -> StatusCode {
+    // noted where the request was let in
+    StatusCode::NO_CONTENT
 }
 
 /// Signs off.

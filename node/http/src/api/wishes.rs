@@ -185,6 +185,9 @@ async fn set_sorting(
     let names: Vec<String> = names.cloned().collect();
     let is_empty = wanted == UserRules::default();
     let text = wanted.write(&names).map_err(|error| Problem::invalid("rules", &error))?;
+    if let Some(why) = rules::forbidden(&context.directory, account.id, &text) {
+        return Err(Problem::invalid("rules", why));
+    }
     let all = rules::scripts(&context.directory, owner);
     let others = all.iter().filter(|script| script.active && script.name != PAGES);
     let mut changes: Vec<Change> =

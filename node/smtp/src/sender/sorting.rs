@@ -113,10 +113,9 @@ impl SenderContext {
         let usual = Placing::of(&arriving.message.0).folder(&self.directory, arriving.mailbox);
         let Some(account) = self.directory.account(owner) else { return Ok(arriving.plain(usual)) };
         let owners = [Uuid::nil(), account.domain.0, owner.0];
-        let texts: Vec<String> = owners
+        let texts: Vec<(Uuid, String)> = owners
             .into_iter()
-            .filter_map(|owner| script_in_use(&self.directory, owner))
-            .map(|script| script.text)
+            .filter_map(|whose| Some((whose, script_in_use(&self.directory, whose)?.text)))
             .collect();
         if texts.is_empty() {
             return Ok(arriving.plain(usual));
@@ -142,8 +141,11 @@ impl SenderContext {
                 is_junk: is_junk(&message.0) || usual == FolderUse::Junk,
             };
             let mut ruled = Ruled::default();
-            for text in texts {
+            for (whose, text) in texts {
                 ruled = Script::compile(&text)?.run(&mail, &known)?;
+                if whose == owner.0 {
+                    ruled.curb(&known.directory, owner);
+                }
                 if !ruled.is_silent() {
                     break;
                 }

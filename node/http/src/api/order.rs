@@ -1,0 +1,87 @@
+//! In which order lists of accounts are shown.
+
+use std::{cmp::Reverse, sync::Arc};
+
+use posthouse_directory::{
+    Account, AccountView, KindView, Listing, OriginView, StateView, name::in_alphabet,
+};
+use serde::Deserialize;
+use utoipa::ToSchema;
+
+use crate::Context;
+
+/// What a list of accounts is sorted by. Those that are alike in it follow their login names.
+#[derive(Clone, Copy, Debug, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum SortBy {
+    /// Login name.
+    Name,
+    /// Full name, or else the login name.
+    DisplayName,
+    /// The address that is shown.
+    Mail,
+    /// Those of a directory, then local ones.
+    Origin,
+    /// Enabled ones, then the others by their cause.
+    State,
+    /// When a user signed on last.
+    LastSignOn,
+    /// What a user or a group's members may administer.
+    Rights,
+    /// How many members a group has.
+    Members,
+    /// Where an alias delivers to.
+    Targets,
+    /// The description.
+    Description,
+    /// Telephone number.
+    Phone,
+    /// Company.
+    Company,
+    /// Where a room or thing is.
+    Place,
+}
+
+impl SortBy {
+    fn key(self, context: &Context, account: &AccountView<'_>) -> (u64, String) {
+        let text = |text: &str| (0, in_alphabet(text));
+        let first = |one: &str, other: &str| text(if one.is_empty() { other } else { one });
+        let number = |number| (number, String::new());
+        match (self, &account.kind) {
+            (Self::Name, _) => text(account.name),
+            (Self::DisplayName, _) => first(account.display_name, account.name),
+            (Self::Mail, _) => first(account.mail(), account.name),
+            (Self::Origin, _) => number(u64::from(account.origin == OriginView::Local)),
+            (Self::State, _) => match account.state {
+                StateView::Enabled => number(0),
+                StateView::Disabled(cause) => (1, cause.to_owned()),
+            },
+            (Self::LastSignOn, _) => {
+                number(context.auth.last_sign_on(account.id).map_or(0, |last| last.at.0))
+            }
+            (Self::Rights, KindView::Group(group)) => number(group.rights as u64),
+            (Self::Rights, _) => number(context.directory.rights(account.id) as u64),
+            (Self::Members, _) => number(account.members().len() as u64),
+            (Self::Targets, KindView::Alias(alias)) => text(&alias.targets.join(", ")),
+            (Self::Description, _) => text(account.description),
+            (Self::Phone, _) => first(account.person().phone, account.person().mobile),
+            (Self::Company, _) => text(account.person().company),
+            (Self::Place, KindView::Resource(resource)) => text(resource.place),
+            (Self::Targets | Self::Place, _) => number(0),
+        }
+    }
+
+    /// A page of the whole list in this order, and how long that is.
+    pub(super) fn list(
+        self,
+        context: &Context,
+        listing: &Listing,
+        descending: bool,
+    ) -> (Vec<Arc<Account>>, usize) {
+        if descending {
+            context.directory.list_by(listing, |account| Reverse(self.key(context, account)))
+        } else {
+            context.directory.list_by(listing, |account| self.key(context, account))
+        }
+    }
+}
