@@ -165,7 +165,7 @@ test("several users are changed at once, and who could not be is named", async (
   await page.getByRole("button", { name: "Change them" }).click();
   const dialog = page.getByRole("dialog", { name: "Change 2 users" });
   await dialog.getByLabel("Department").fill("Night");
-  await dialog.getByLabel("Largest mailbox in MiB").fill("300");
+  await dialog.getByLabel("Largest mailbox in MB").fill("300");
   await dialog.getByRole("combobox", { name: "Sign-on" }).click();
   await page.getByRole("option", { name: "Disabled", exact: true }).click();
   await dialog.getByLabel("Disabled because").fill("on leave");

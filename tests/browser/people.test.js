@@ -77,7 +77,7 @@ test("users are made from a table with a template, after a look, and their new p
   const dialog = page.getByRole("dialog");
   await dialog.getByRole("textbox", { name: "Name" }).fill("staff");
   await dialog.getByLabel("Further addresses").fill("{nothing}");
-  await dialog.getByLabel("Largest mailbox in MiB").fill("500");
+  await dialog.getByLabel("Largest mailbox in MB").fill("500");
   await dialog.getByRole("button", { name: "Save" }).click();
   await dialog.getByRole("alert").waitFor();
   await dialog.getByLabel("Further addresses").fill("{name}.staff");

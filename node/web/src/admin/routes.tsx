@@ -5,6 +5,7 @@ import { AccessPage } from "./pages/access";
 import { AccountPage } from "./pages/account";
 import { SharingPage } from "../shared/account/sharing";
 import { AliasesPage } from "./pages/aliases";
+import { AppearancePage } from "./pages/appearance/appearance";
 import { AuditPage } from "./pages/audit";
 import { BackupPage } from "./pages/backup";
 import { CausesPage } from "./pages/causes";
@@ -30,7 +31,7 @@ import { RecordsPage } from "./pages/records";
 import { ResourcesPage } from "./pages/resources";
 import { SendingPage } from "./pages/sending";
 import { ServiceAccountsPage } from "./pages/service-accounts/service-accounts";
-import { SettingsPage } from "./pages/settings";
+import { AddressBookPage, LimitsPage, PasswordsPage, SessionsPage, SettingsPage } from "./pages/settings";
 import { SetupPage } from "./pages/setup/setup";
 import { SharedMailboxesPage } from "./pages/shared-mailboxes";
 import { SignOnPage } from "./pages/sign-on";
@@ -82,6 +83,11 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/updates", component: UpdatesPage }),
   createRoute({ getParentRoute: () => shell, path: "/backup", component: BackupPage }),
   createRoute({ getParentRoute: () => shell, path: "/settings", component: SettingsPage }),
+  createRoute({ getParentRoute: () => shell, path: "/address-book", component: AddressBookPage }),
+  createRoute({ getParentRoute: () => shell, path: "/limits", component: LimitsPage }),
+  createRoute({ getParentRoute: () => shell, path: "/sessions", component: SessionsPage }),
+  createRoute({ getParentRoute: () => shell, path: "/passwords", component: PasswordsPage }),
+  createRoute({ getParentRoute: () => shell, path: "/appearance", component: AppearancePage }),
   createRoute({ getParentRoute: () => shell, path: "/certificate", component: CertificatePage }),
   createRoute({ getParentRoute: () => shell, path: "/audit", component: AuditPage }),
   createRoute({ getParentRoute: () => shell, path: "/account", component: AccountPage }),
@@ -93,7 +99,12 @@ const outside = [
   createRoute({ getParentRoute: () => root, path: "/source", component: SourcePage }),
 ];
 
-export const router = createRouter({ routeTree: root.addChildren([shell.addChildren(inside), ...outside]) });
+// A node that is not set up yet gives this page at any address.
+if (!/^\/admin(\/|$)/.test(location.pathname)) {
+  history.replaceState(null, "", `/admin${location.pathname.replace("/index.html", "/")}${location.search}${location.hash}`);
+}
+
+export const router = createRouter({ basepath: "/admin", routeTree: root.addChildren([shell.addChildren(inside), ...outside]) });
 
 declare module "@tanstack/react-router" {
   interface Register {

@@ -3,7 +3,7 @@ import { locale } from "./language";
 /** Bytes as people read them. */
 export function bytes(count: number | null | undefined): string {
   if (count === null || count === undefined) return "—";
-  const units = ["bytes", "KiB", "MiB", "GiB", "TiB"];
+  const units = ["bytes", "KB", "MB", "GB", "TB"];
   let value = count;
   let unit = 0;
   while (value >= 1024 && unit < units.length - 1) {

@@ -7,11 +7,11 @@ import { lines } from "../../shared/format";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, fieldError, Loaded } from "../../shared/parts/feedback";
 import { type ChosenGroup, GroupChoice } from "../parts/group-choice";
-import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import { RemoveButton } from "../../shared/parts/remove";
 import { chosen, ServiceChoice, SERVICES, servicesLabel, ticked } from "../../shared/parts/services";
 import { useRights } from "../../shared/session";
+import { Sortable } from "../parts/sortable";
 
 type Rule = Schemas["AccessRuleView"];
 
@@ -27,13 +27,13 @@ export function AccessPage() {
           found.length === 0 ? (
             <Empty title="There are no rules">Everybody may use every service from everywhere.</Empty>
           ) : (
-            <Listing label="Access rules" rows={found} rowKey={(rule) => rule.id} onOpen={(rule) => setOpened({ rule })}
+            <Sortable label="Access rules" rows={found} rowKey={(rule) => rule.id} onOpen={(rule) => setOpened({ rule })}
               columns={[
-                { title: "Rule", cell: (rule) => rule.name },
-                { title: "For", cell: (rule) => (rule.group ? rule.group_name ?? "a group that was removed" : "Everybody") },
-                { title: "Services", cell: (rule) => servicesLabel(rule.services) },
-                { title: "Only from", cell: (rule) => rule.networks.join(", ") || "Nowhere" },
-                { title: "State", cell: (rule) => <Badge color={rule.disabled ? "gray" : "green"} variant="light">{rule.disabled ? "off" : "on"}</Badge> },
+                { title: "Rule", cell: (rule) => rule.name, by: true },
+                { title: "For", cell: (rule) => (rule.group ? rule.group_name ?? "a group that was removed" : "Everybody"), by: true },
+                { title: "Services", cell: (rule) => servicesLabel(rule.services), by: true },
+                { title: "Only from", cell: (rule) => rule.networks.join(", ") || "Nowhere", by: true },
+                { title: "State", cell: (rule) => <Badge color={rule.disabled ? "gray" : "green"} variant="light">{rule.disabled ? "off" : "on"}</Badge>, by: (rule) => rule.disabled },
               ]} />
           )
         }

@@ -22,9 +22,9 @@ export function AliasesPage() {
       add="Add an alias"
       load={(query) => api("get", "/aliases", { query })}
       columns={[
-        { title: "Alias", cell: (alias) => alias.mail },
-        { title: "Delivers to", cell: (alias) => alias.targets.join(", ") },
-        { title: "Description", cell: (alias) => alias.description || "—" },
+        { title: "Alias", cell: (alias) => alias.mail, by: "mail" },
+        { title: "Delivers to", cell: (alias) => alias.targets.join(", "), by: "targets" },
+        { title: "Description", cell: (alias) => alias.description || "—", by: "description" },
       ]}
       editor={(opened, close) => <Loader id={opened.id} close={close} />}
     />

@@ -7,11 +7,11 @@ import { api, type Schemas } from "../../shared/api/client";
 import { CertificateFile, GoodUntil } from "../../shared/parts/certificates";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
-import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import { RemoveButton } from "../../shared/parts/remove";
 import { certificates } from "../../shared/pem";
 import { useRights } from "../../shared/session";
+import { Sortable } from "../parts/sortable";
 
 type Found = Schemas["ClientCertificates"];
 type Authority = Found["authorities"][number];
@@ -66,10 +66,10 @@ function Authorities({ all }: { all: Found }) {
       {all.authorities.length === 0 ? (
         <Empty title="No authority is trusted">Only certificates count that are registered for a user.</Empty>
       ) : (
-        <Listing label="Trusted authorities" rows={all.authorities} rowKey={(one) => one.fingerprint} onOpen={setOpened}
+        <Sortable label="Trusted authorities" rows={all.authorities} rowKey={(one) => one.fingerprint} onOpen={setOpened}
           columns={[
-            { title: "Authority", cell: (one) => one.subject || "Without a name" },
-            { title: "Good until", cell: (one) => <GoodUntil ends={one.ends} /> },
+            { title: "Authority", cell: (one) => one.subject || "Without a name", by: true },
+            { title: "Good until", cell: (one) => <GoodUntil ends={one.ends} />, by: (one) => one.ends },
           ]} />
       )}
       {adding && <Trust close={() => setAdding(false)} />}
@@ -126,11 +126,11 @@ function Registered({ all }: { all: Found }) {
       {all.registered.length === 0 ? (
         <Empty title="None is registered" />
       ) : (
-        <Listing label="Certificates of users" rows={all.registered} rowKey={(one) => one.certificate.id}
+        <Sortable label="Certificates of users" rows={all.registered} rowKey={(one) => one.certificate.id}
           columns={[
-            { title: "User", cell: (one) => one.user_name },
-            { title: "Certificate", cell: (one) => one.certificate.label || one.certificate.subject || "—" },
-            { title: "Good until", cell: (one) => <GoodUntil ends={one.certificate.ends} /> },
+            { title: "User", cell: (one) => one.user_name, by: true },
+            { title: "Certificate", cell: (one) => one.certificate.label || one.certificate.subject || "—", by: true },
+            { title: "Good until", cell: (one) => <GoodUntil ends={one.certificate.ends} />, by: (one) => one.certificate.ends },
           ]} />
       )}
       {all.total > all.registered.length && <Text size="sm" c="dimmed">These end first; there are {all.total} in all.</Text>}

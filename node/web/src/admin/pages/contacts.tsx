@@ -21,10 +21,10 @@ export function ContactsPage() {
       add="Add a contact"
       load={(query) => api("get", "/contacts", { query })}
       columns={[
-        { title: "Name", cell: (contact) => contact.display_name || contact.name },
-        { title: "Address", cell: (contact) => contact.mail || "—" },
-        { title: "Telephone", cell: (contact) => contact.person.phone || contact.person.mobile || "—" },
-        { title: "Company", cell: (contact) => contact.person.company || "—" },
+        { title: "Name", cell: (contact) => contact.display_name || contact.name, by: "display_name" },
+        { title: "Address", cell: (contact) => contact.mail || "—", by: "mail" },
+        { title: "Telephone", cell: (contact) => contact.person.phone || contact.person.mobile || "—", by: "phone" },
+        { title: "Company", cell: (contact) => contact.person.company || "—", by: "company" },
       ]}
       editor={(opened, close) => <Loader id={opened.id} close={close} />}
     />

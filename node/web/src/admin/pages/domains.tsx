@@ -8,12 +8,12 @@ import { useDomains } from "../parts/accounts";
 import { Editor } from "../../shared/parts/editor";
 import { fieldError, Loaded } from "../../shared/parts/feedback";
 import { LeaverMail } from "../parts/leaver";
-import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import { RemoveButton } from "../../shared/parts/remove";
 import { ScriptForm } from "../parts/script";
 import { Senders } from "../../shared/parts/senders";
 import { useRights } from "../../shared/session";
+import { Sortable } from "../parts/sortable";
 
 type Domain = Schemas["DomainView"];
 
@@ -26,12 +26,12 @@ export function DomainsPage() {
       actions={rights.full && <Button onClick={() => setOpened({})}>Add a domain</Button>}>
       <Loaded query={domains}>
         {(found) => (
-          <Listing label="Domains" rows={found} rowKey={(domain) => domain.id} onOpen={(domain) => setOpened({ domain })}
+          <Sortable label="Domains" rows={found} rowKey={(domain) => domain.id} onOpen={(domain) => setOpened({ domain })}
             columns={[
-              { title: "Domain", cell: (domain) => domain.name },
+              { title: "Domain", cell: (domain) => domain.name, by: true },
               { title: "Role", cell: (domain) => (domain.primary ? <Badge variant="light">primary</Badge> : "—") },
-              { title: "Other names", cell: (domain) => domain.aliases.join(", ") || "—" },
-              { title: "Accounts", cell: (domain) => domain.accounts },
+              { title: "Other names", cell: (domain) => domain.aliases.join(", ") || "—", by: true },
+              { title: "Accounts", cell: (domain) => domain.accounts, by: true },
             ]} />
         )}
       </Loaded>

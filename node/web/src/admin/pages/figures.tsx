@@ -5,8 +5,8 @@ import { useState } from "react";
 import { api, type Schemas } from "../../shared/api/client";
 import { bytes } from "../../shared/format";
 import { Empty, Loaded } from "../../shared/parts/feedback";
-import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
+import { Sortable } from "../parts/sortable";
 
 type Count = Schemas["MailCount"];
 
@@ -58,12 +58,12 @@ function Reports({ days }: { days: number }) {
                   <Title order={2} size="h5">{title}</Title>
                   <Text size="sm">{text}</Text>
                   {rows.length === 0 ? <Text c="dimmed">No report has come yet.</Text> : (
-                    <Listing label={title} rows={rows.slice(0, 200)} rowKey={(row) => `${row.domain} ${row.source}`}
+                    <Sortable label={title} rows={rows.slice(0, 200)} rowKey={(row) => `${row.domain} ${row.source}`}
                       columns={[
-                        { title: about === "senders" ? "Sent from" : "Failure", cell: (row) => row.source || "none" },
-                        { title: "Domain", cell: (row) => row.domain },
-                        { title: about === "senders" ? "Proven" : "Encrypted", cell: (row) => (row.right ?? 0).toLocaleString() },
-                        { title: "Not", cell: (row) => (row.wrong ?? 0).toLocaleString() },
+                        { title: about === "senders" ? "Sent from" : "Failure", cell: (row) => row.source || "none", by: true },
+                        { title: "Domain", cell: (row) => row.domain, by: true },
+                        { title: about === "senders" ? "Proven" : "Encrypted", cell: (row) => (row.right ?? 0).toLocaleString(), by: (row) => row.right ?? 0 },
+                        { title: "Not", cell: (row) => (row.wrong ?? 0).toLocaleString(), by: (row) => row.wrong ?? 0 },
                       ]} />
                   )}
                 </Stack>

@@ -1,6 +1,5 @@
-import { Anchor, Badge, Button, Group, NumberInput, Paper, Select, Stack, Switch, Text, TextInput, Title } from "@mantine/core";
+import { Badge, Button, Group, NumberInput, Paper, Select, Stack, Switch, Text, TextInput, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
@@ -28,7 +27,7 @@ const decisions = (forFiles: boolean) => DECISIONS.map((one) => ({ ...one, label
 export function FilterPage() {
   const readOnly = !useRights().full;
   return (
-    <Page title="Junk and viruses" about={<>What you decide here is above the rating. Limits, DNS lists, attachments and virus scanners are under <Anchor component={Link} to="/settings">Settings</Anchor>: search for &ldquo;filter&rdquo; or &ldquo;attachments&rdquo;.</>}>
+    <Page title="Junk and viruses" about="Your lists and rules are above the rating, whose settings follow below them.">
       <Senders of="all" readOnly={readOnly} load={() => api("get", "/senders")} save={(body) => api("put", "/senders", { body })}
         text="For everybody. Each domain and each user has lists of his own as well." />
       <Rules readOnly={readOnly} />

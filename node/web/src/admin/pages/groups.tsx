@@ -22,11 +22,11 @@ export function GroupsPage() {
       add="Add a group"
       load={(query) => api("get", "/groups", { query })}
       columns={[
-        { title: "Name", cell: (group) => group.name },
-        { title: "Address", cell: (group) => group.mail || "—" },
-        { title: "Members", cell: (group) => group.member_count },
-        { title: "Kind", cell: (group) => (group.mapped ? "Directory" : "Local") },
-        { title: "Administers", cell: (group) => (group.rights === "none" ? "—" : rightsLabel(group.rights)) },
+        { title: "Name", cell: (group) => group.name, by: "name" },
+        { title: "Address", cell: (group) => group.mail || "—", by: "mail" },
+        { title: "Members", cell: (group) => group.member_count, by: "members" },
+        { title: "Kind", cell: (group) => (group.mapped ? "Directory" : "Local"), by: "origin" },
+        { title: "Administers", cell: (group) => (group.rights === "none" ? "—" : rightsLabel(group.rights)), by: "rights" },
       ]}
       editor={(opened, close) => (opened.id ? <Existing id={opened.id} close={close} /> : <GroupEditor close={close} />)}
     />

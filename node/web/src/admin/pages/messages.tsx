@@ -6,9 +6,9 @@ import { api, type Schemas } from "../../shared/api/client";
 import { bytes, when } from "../../shared/format";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
-import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
+import { Sortable } from "../parts/sortable";
 
 type Event = Schemas["MessageEvent"];
 
@@ -54,12 +54,12 @@ export function MessagesPage() {
               {groups.length === 0 ? (
                 <Empty title="There is none">A message that never reached this server is not here: ask the sender what his server says.</Empty>
               ) : (
-                <Listing label="Messages" rows={groups} rowKey={(group) => group[0]?.id ?? ""} onOpen={setOpened}
+                <Sortable label="Messages" rows={groups} rowKey={(group) => group[0]?.id ?? ""} onOpen={setOpened}
                   columns={[
-                    { title: "Subject", cell: (group) => group.find((one) => one.subject)?.subject || "(no subject)" },
-                    { title: "From", cell: (group) => group[0]?.from || group[0]?.host || "a report" },
-                    { title: "To", cell: (group) => people(group) },
-                    { title: "When", cell: (group) => when(group[0]?.at ?? 0) },
+                    { title: "Subject", cell: (group) => group.find((one) => one.subject)?.subject || "(no subject)", by: true },
+                    { title: "From", cell: (group) => group[0]?.from || group[0]?.host || "a report", by: true },
+                    { title: "To", cell: (group) => people(group), by: true },
+                    { title: "When", cell: (group) => when(group[0]?.at ?? 0), by: (group) => group[0]?.at },
                     { title: "Now", cell: (group) => <Outcome events={group} /> },
                   ]} />
               )}

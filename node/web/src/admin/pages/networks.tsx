@@ -6,10 +6,10 @@ import { api } from "../../shared/api/client";
 import { lines } from "../../shared/format";
 import { Editor } from "../../shared/parts/editor";
 import { fieldError, Loaded } from "../../shared/parts/feedback";
-import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
+import { Sortable } from "../parts/sortable";
 
 /** Something that has a name, and parts with commas between them. */
 interface Named {
@@ -77,11 +77,11 @@ function All({ kind }: { kind: Kind }) {
       <Text size="sm">{kind.about}</Text>
       <Loaded query={all}>
         {(items) => items.length === 0 ? null : (
-          <Listing label={kind.title} rows={items} rowKey={(one) => one.name} onOpen={(one) => setOpened({ one })}
+          <Sortable label={kind.title} rows={items} rowKey={(one) => one.name} onOpen={(one) => setOpened({ one })}
             columns={[
-              { title: "Name", cell: (one) => kind.mark + one.name },
+              { title: "Name", cell: (one) => kind.mark + one.name, by: true },
               { title: kind.title, cell: (one) => one.parts || "—" },
-              { title: "Used by", cell: (one) => one.used_by.join(", ") || "—" },
+              { title: "Used by", cell: (one) => one.used_by.join(", ") || "—", by: true },
             ]} />
         )}
       </Loaded>

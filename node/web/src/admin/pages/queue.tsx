@@ -6,10 +6,10 @@ import { api, type Schemas } from "../../shared/api/client";
 import { bytes, when } from "../../shared/format";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
-import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
+import { Sortable } from "../parts/sortable";
 
 type Entry = Schemas["QueueEntry"];
 
@@ -30,13 +30,13 @@ export function QueuePage() {
           found.length === 0 ? (
             <Empty title="The queue is empty">Every message has been delivered.</Empty>
           ) : (
-            <Listing label="Queue" rows={found} rowKey={(entry) => entry.id} onOpen={setOpened}
+            <Sortable label="Queue" rows={found} rowKey={(entry) => entry.id} onOpen={setOpened}
               columns={[
-                { title: "From", cell: (entry) => entry.sender || "report of this node" },
-                { title: "To", cell: (entry) => summary(entry) },
-                { title: "Accepted", cell: (entry) => when(entry.accepted) },
-                { title: "Next attempt", cell: (entry) => when(entry.due) },
-                { title: "Size", cell: (entry) => bytes(entry.size) },
+                { title: "From", cell: (entry) => entry.sender || "report of this node", by: true },
+                { title: "To", cell: (entry) => summary(entry), by: true },
+                { title: "Accepted", cell: (entry) => when(entry.accepted), by: (entry) => entry.accepted },
+                { title: "Next attempt", cell: (entry) => when(entry.due), by: (entry) => entry.due },
+                { title: "Size", cell: (entry) => bytes(entry.size), by: (entry) => entry.size },
               ]} />
           )
         }

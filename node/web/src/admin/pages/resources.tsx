@@ -23,10 +23,10 @@ export function ResourcesPage() {
       empty={{ title: "There are no rooms yet, and no equipment", about: "Those of a directory appear by themselves." }}
       load={(query) => api("get", "/resources", { query })}
       columns={[
-        { title: "Name", cell: (resource) => resource.display_name || resource.name },
-        { title: "Address", cell: (resource) => resource.mail || "—" },
+        { title: "Name", cell: (resource) => resource.display_name || resource.name, by: "display_name" },
+        { title: "Address", cell: (resource) => resource.mail || "—", by: "mail" },
         { title: "Kind", cell: kind },
-        { title: "Place", cell: (resource) => resource.place || "—" },
+        { title: "Place", cell: (resource) => resource.place || "—", by: "place" },
         { title: "Looked after by", cell: (resource) => resource.manager_names.join(", ") || "Nobody" },
       ]}
       editor={(opened, close) => <Loader id={opened.id} close={close} />}

@@ -1,96 +1,49 @@
-import { Button, Group, NumberInput, Select, Stack, Switch, Text, Textarea, TextInput } from "@mantine/core";
-import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { Anchor, Text, TextInput } from "@mantine/core";
+import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 
-import { api, type Schemas } from "../../shared/api/client";
-import { Editor } from "../../shared/parts/editor";
 import { Empty, Loaded } from "../../shared/parts/feedback";
-import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
-import { useRights } from "../../shared/session";
+import { wayTo } from "../areas";
+import { Sortable } from "../parts/sortable";
+import { homeOf } from "../settings/homes";
+import { type Setting, SettingEditor, useSettings, Value } from "../settings/setting";
 
-type Setting = Schemas["SettingView"];
+// Pages that are nothing but their settings, which the frame puts below each page.
+const only = (title: string, about: string) => () => <Page title={title} about={about}>{null}</Page>;
+
+export const AddressBookPage = only("Address book", "What mail programs and telephones find when they ask for people (LDAP).");
+export const LimitsPage = only("Limits", "For everybody. Users and groups can have lower limits of their own.");
+export const SessionsPage = only("Sessions and pictures", "For all domains. The times hold for these pages, too.");
+export const PasswordsPage = only("Passwords", "What passwords must be like, and what happens to those who guess.");
+
+const where = (setting: Setting) => wayTo(homeOf(setting.name).at ?? "");
 
 export function SettingsPage() {
-  const settings = useQuery({ queryKey: ["settings"], queryFn: () => api("get", "/settings") });
+  const settings = useSettings();
   const [search, setSearch] = useState("");
   const [opened, setOpened] = useState<Setting | null>(null);
   const wanted = search.trim().toLowerCase();
   return (
-    <Page title="Settings" about="Limits and intervals of the whole cluster. Each takes effect at once.">
+    <Page title="All settings" about="For the whole cluster; each takes effect at once. They also stand on the pages where they are needed.">
       <TextInput type="search" aria-label="Search" placeholder="Search" maw={420} value={search} onChange={(e) => setSearch(e.currentTarget.value)} />
       <Loaded query={settings}>
         {(all) => {
-          const found = all.filter((one) => `${one.name} ${one.description}`.toLowerCase().includes(wanted));
+          const found = all.filter((one) => `${one.name} ${homeOf(one.name).label} ${one.description} ${where(one)}`.toLowerCase().includes(wanted));
           return found.length === 0 ? (
             <Empty title="Nothing matches" />
           ) : (
-            <Listing label="Settings" rows={found} rowKey={(setting) => setting.name} onOpen={setOpened}
+            <Sortable label="Settings" rows={found} rowKey={(setting) => setting.name} onOpen={setOpened}
               columns={[
-                { title: "Setting", cell: (setting) => setting.description },
+                { title: "Setting", cell: (setting) => homeOf(setting.name).label, by: true },
                 { title: "Value", cell: (setting) => <Value setting={setting} /> },
-                { title: "Name", cell: (setting) => <Text span size="sm" c="dimmed">{setting.name}</Text> },
+                { title: "Stands on", cell: (setting) => (where(setting) ? <Anchor component={Link} to={homeOf(setting.name).at} size="sm">{where(setting)}</Anchor> : "only here"), by: where },
+                { title: "Name", cell: (setting) => <Text span size="sm" c="dimmed">{setting.name}</Text>, by: (setting) => setting.name },
               ]} />
           );
         }}
       </Loaded>
       {opened && <SettingEditor setting={opened} close={() => setOpened(null)} />}
     </Page>
-  );
-}
-
-function Value({ setting }: { setting: Setting }) {
-  const changed = JSON.stringify(setting.value) !== JSON.stringify(setting.default);
-  return <Text span fw={changed ? 700 : 400} className="number">{show(setting.value)}{changed ? " (changed)" : ""}</Text>;
-}
-
-/** Longer values are cut in the list. */
-const LONG = 100;
-
-function show(value: unknown): string {
-  if (typeof value === "boolean") return value ? "yes" : "no";
-  if (value === "" || value === null || value === undefined) return "—";
-  const text = typeof value === "number" ? value.toLocaleString() : String(value);
-  return text.length > LONG ? `${text.slice(0, LONG)} …` : text;
-}
-
-function SettingEditor({ setting, close }: { setting: Setting; close: () => void }) {
-  const queries = useQueryClient();
-  const readOnly = !useRights().full;
-  const [value, setValue] = useState<unknown>(setting.value);
-  const save = useMutation({
-    mutationFn: (next: unknown) => api("put", "/settings/{name}", { at: { name: setting.name }, body: { value: next } }),
-    onSuccess: async () => {
-      close();
-      await queries.invalidateQueries();
-    },
-  });
-  return (
-    <Editor title={setting.name} opened onClose={close} busy={save.isPending} error={save.error}
-      onSave={readOnly ? undefined : () => save.mutate(setting.kind === "integer" ? Number(value) : typeof value === "string" ? value.trim() : value)}
-      extra={!readOnly && <Button variant="default" onClick={() => save.mutate(null)}>Back to the default</Button>}>
-      <Stack>
-        {setting.kind === "bool" && (
-          <Switch label={setting.description} checked={Boolean(value)} disabled={readOnly} onChange={(e) => setValue(e.currentTarget.checked)} />
-        )}
-        {setting.kind === "integer" && (
-          <NumberInput label={setting.description} value={Number(value)} onChange={setValue} min={setting.min ?? undefined} max={setting.max ?? undefined}
-            allowDecimal={false} readOnly={readOnly} data-autofocus />
-        )}
-        {setting.kind === "choice" && (
-          <Select label={setting.description} data={setting.choices.map((value) => ({ value, label: value || "nothing" }))} value={String(value ?? "")}
-            onChange={setValue} allowDeselect={false} readOnly={readOnly} />
-        )}
-        {["text", "hosts", "domain_addresses", "networks"].includes(setting.kind) && (
-          <Textarea label={setting.description} value={String(value ?? "")} onChange={(e) => setValue(e.currentTarget.value)} readOnly={readOnly} autosize minRows={1} maxRows={12} />
-        )}
-        <Group gap="xs">
-          <Text size="sm" c="dimmed">
-            Default: {show(setting.default)}
-            {setting.kind === "integer" && `; from ${show(setting.min)} to ${show(setting.max)}`}
-          </Text>
-        </Group>
-      </Stack>
-    </Editor>
   );
 }

@@ -19,8 +19,8 @@ export function SharedMailboxesPage() {
       add="Add a shared mailbox"
       load={(query) => api("get", "/shared-mailboxes", { query })}
       columns={[
-        { title: "Name", cell: (one) => one.display_name || one.name },
-        { title: "Address", cell: (one) => one.mail },
+        { title: "Name", cell: (one) => one.display_name || one.name, by: "display_name" },
+        { title: "Address", cell: (one) => one.mail, by: "mail" },
         { title: "Members", cell: (one) => [...one.members, ...one.members_of_directory].map((member) => member.name).join(", ") || "Nobody" },
       ]}
       editor={(opened, close) => (opened.id ? <ExistingUser id={opened.id} close={close} tab="sharing" /> : <NewMailbox close={close} />)}

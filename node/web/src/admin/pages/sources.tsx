@@ -7,12 +7,12 @@ import { useDomains } from "../parts/accounts";
 import { DirectoryFields, type DirectoryForm, directoryInput, newDirectory } from "../parts/directory";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
-import { Listing } from "../../shared/parts/listing";
 import { MappingPanel } from "../parts/mapping";
 import { Page } from "../../shared/parts/page";
 import { Preview } from "../parts/preview";
 import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
+import { Sortable } from "../parts/sortable";
 
 type Source = Schemas["SourceView"];
 
@@ -28,11 +28,11 @@ export function SourcesPage() {
           found.length === 0 ? (
             <Empty title="No directory is joined">Users can still be made by hand. Join a directory to have its users here by themselves.</Empty>
           ) : (
-            <Listing label="Directories" rows={found} rowKey={(source) => source.id} onOpen={(source) => setOpened({ source })}
+            <Sortable label="Directories" rows={found} rowKey={(source) => source.id} onOpen={(source) => setOpened({ source })}
               columns={[
-                { title: "Name", cell: (source) => source.name },
-                { title: "Directory", cell: (source) => source.directory_domain },
-                { title: "Accounts", cell: (source) => source.accounts },
+                { title: "Name", cell: (source) => source.name, by: true },
+                { title: "Directory", cell: (source) => source.directory_domain, by: true },
+                { title: "Accounts", cell: (source) => source.accounts, by: true },
                 { title: "State", cell: (source) => <SourceState source={source} /> },
               ]} />
           )

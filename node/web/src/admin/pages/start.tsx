@@ -19,6 +19,7 @@ export function StartPage() {
           <Stack gap="xs">
             <Text>You are signed on as <b>{name}</b>.</Text>
             <Text>Your mail address is <b>{session?.mail || "—"}</b>. Your mail program reaches this node as <b>{session?.host}</b>.</Text>
+            <Anchor href="/mail">Mail, calendar and contacts</Anchor>
             <Anchor component={Link} to="/account">Your account</Anchor>
             <Anchor component={Link} to="/sorting">Mail rules and out of office</Anchor>
           </Stack>

@@ -132,7 +132,7 @@ function Offer({ status }: { status: Status }) {
           <Button variant="default" disabled={busy || url.trim() === ""} loading={fetch.isPending} onClick={() => fetch.mutate()}>Fetch</Button>
         </Group>
         {send.isPending && <Progress value={percent} aria-label="Uploaded" />}
-        {coming && !send.isPending && <Text size="sm" role="status">{Math.round((offered?.received ?? 0) / PART)} MiB have come.</Text>}
+        {coming && !send.isPending && <Text size="sm" role="status">{Math.round((offered?.received ?? 0) / PART)} MB have come.</Text>}
         {offered?.problem && <Alert color="red" variant="light" role="alert" title={sentence(offered.problem)} />}
         <ProblemAlert error={send.error ?? fetch.error} />
         {offered?.version && (

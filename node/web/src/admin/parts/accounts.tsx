@@ -6,9 +6,11 @@ import { type ReactNode, useState } from "react";
 import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
 import { Empty, fieldError, Loaded } from "../../shared/parts/feedback";
-import { type Choice, type Column, Listing, Pages } from "../../shared/parts/listing";
+import { type Choice, Pages } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
+import type { paths } from "../../shared/api/schema";
 import { useRights } from "../../shared/session";
+import { type Order, type SortColumn, Sorted } from "./sortable";
 
 /** Fields that all accounts have, as a form holds them. */
 export interface AccountForm {
@@ -108,7 +110,9 @@ export function PublishedSwitch({ form, set, readOnly }: { form: AccountForm; se
 
 const SIZE = 50;
 
-/** A page that lists accounts of a kind, with search and leafing. */
+type ListQuery = NonNullable<paths["/groups"]["get"]["parameters"]["query"]>;
+
+/** A page that lists accounts of a kind, with search, sorting and leafing. */
 export function AccountsPage<T extends { id: string; name: string; display_name: string }>(props: {
   title: string;
   about: string;
@@ -119,10 +123,10 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
   empty?: { title: string; about: string };
   /** Further actions for those who may change accounts. */
   more?: ReactNode;
-  columns: Column<T>[];
+  columns: SortColumn<T, ListQuery["sort"]>[];
   /** A choice beside the search, such as "Disabled"; `load` is told whether it was made. */
   filter?: string;
-  load: (query: { search: string; domain?: string; offset: number; limit: number }, filtered: boolean) => Promise<{ items: T[]; total: number }>;
+  load: (query: ListQuery, filtered: boolean) => Promise<{ items: T[]; total: number }>;
   editor: (opened: { id?: string }, close: () => void) => ReactNode;
   /** A dialog that changes all that were chosen; without it there is nothing to choose. Told who is done, they are chosen no more. */
   several?: (chosen: T[], close: () => void, done: (ids: string[]) => void) => ReactNode;
@@ -133,18 +137,23 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
   const [domain, setDomain] = useState<string | null>(null);
   const [filtered, setFiltered] = useState(false);
   const [page, setPage] = useState(1);
+  const [order, setOrder] = useState<Order>();
+  const sorting = order && { sort: props.columns.find((column) => column.title === order.title)?.by, descending: order.descending };
   const [opened, setOpened] = useState<{ id?: string } | null>(null);
   // chosen ones stay chosen while others are looked for
   const [chosen, setChosen] = useState<ReadonlyMap<string, T>>(new Map());
   const [changing, setChanging] = useState<T[] | null>(null);
   const [wanted] = useDebouncedValue(search.trim(), 250);
   const query = useQuery({
-    queryKey: [props.kind, "list", wanted, domain, page, filtered],
-    queryFn: () => props.load({ search: wanted, domain: domain ?? undefined, offset: (page - 1) * SIZE, limit: SIZE }, filtered),
+    queryKey: [props.kind, "list", wanted, domain, page, filtered, sorting],
+    queryFn: () => props.load({ search: wanted, domain: domain ?? undefined, offset: (page - 1) * SIZE, limit: SIZE, ...sorting }, filtered),
     placeholderData: keepPreviousData,
   });
   // the rows of the search before stay until the new ones have come: nobody shall open one of them by mistake
   const old = search.trim() !== wanted || query.isPlaceholderData;
+  // but the heading that sorts them keeps the focus: they are the same list
+  const [sorted, setSorted] = useState(false);
+  if (sorted && !old) setSorted(false);
   const choose = (ids: string[], rows: T[]) => {
     setChosen((before) => new Map([...[...before].filter(([id]) => !ids.includes(id)), ...rows.map((row) => [row.id, row] as const)]));
   };
@@ -183,9 +192,9 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
               {wanted ? "Try a shorter search text." : domain ? undefined : props.empty?.about}
             </Empty>
           ) : (
-            <Stack inert={old} aria-busy={old} opacity={old ? 0.6 : 1}>
-              <Listing label={props.title} columns={props.columns} rows={found.items} rowKey={(row) => row.id}
-                onOpen={(row) => setOpened({ id: row.id })} choice={choice} />
+            <Stack inert={old && !sorted} aria-busy={old} opacity={old ? 0.6 : 1}>
+              <Sorted label={props.title} columns={props.columns} rows={found.items} rowKey={(row) => row.id}
+                onOpen={(row) => setOpened({ id: row.id })} choice={choice} order={order} onOrder={(order) => { setOrder(order); setPage(1); setSorted(true); }} />
               <Pages total={found.total} size={SIZE} page={page} onPage={setPage} />
             </Stack>
           )

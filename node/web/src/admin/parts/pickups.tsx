@@ -6,9 +6,9 @@ import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
 import { Editor } from "../../shared/parts/editor";
 import { fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
-import { Listing } from "../../shared/parts/listing";
 import { serverInput, ServerFields, Talk } from "./relay";
 import { RemoveButton } from "../../shared/parts/remove";
+import { Sortable } from "./sortable";
 
 type Pickup = Schemas["PickupView"];
 
@@ -26,10 +26,10 @@ export function Pickups({ domains }: { domains: string[] }) {
         <Text size="sm">Some providers keep a company&apos;s mail until its server asks for it (ETRN).</Text>
         <Loaded query={pickups}>
           {(found) => found.length === 0 ? null : (
-            <Listing label="Servers where mail waits" rows={found} rowKey={(one) => one.id} onOpen={(pickup) => setOpened({ pickup })}
+            <Sortable label="Servers where mail waits" rows={found} rowKey={(one) => one.id} onOpen={(pickup) => setOpened({ pickup })}
               columns={[
-                { title: "Server", cell: (one) => one.server.host },
-                { title: "Domains", cell: (one) => one.domains.join(", ") },
+                { title: "Server", cell: (one) => one.server.host, by: true },
+                { title: "Domains", cell: (one) => one.domains.join(", "), by: true },
                 { title: "Asked", cell: (one) => (one.disabled ? "not now" : `every ${one.every} min${one.during && `, ${one.during}`}`) },
               ]} />
           )}

@@ -1,80 +1,18 @@
-import { AppShell, Burger, Center, Group, Loader, Menu, NavLink, ScrollArea, Text, UnstyledButton } from "@mantine/core";
+import { AppShell, Burger, Center, Divider, Group, Loader, Menu, NavLink, Text, UnstyledButton } from "@mantine/core";
 import { useDisclosure } from "@mantine/hooks";
 import { Link, Navigate, Outlet, useLocation, useNavigate } from "@tanstack/react-router";
-import { useQuery } from "@tanstack/react-query";
-import { useEffect } from "react";
+import { useQuery, useQueryClient } from "@tanstack/react-query";
+import { useEffect, useRef } from "react";
 
+import { useActivity } from "../../shared/activity";
 import { api, request } from "../../shared/api/client";
 import type { SetupState } from "../../shared/api/setup";
-import { useRights, useSession, useSessionChange } from "../../shared/session";
+import { useSession, useSessionChange } from "../../shared/session";
 import { ProblemAlert } from "../../shared/parts/feedback";
 import { Footer } from "../../shared/parts/footer";
+import { type Area, isAt, useAreas } from "../areas";
+import { SettingsHere } from "../settings/here";
 import { ReadOnlyBanner } from "./read-only";
-
-interface Entry {
-  to: string;
-  label: string;
-}
-
-function useEntries(): { title: string; entries: Entry[] }[] {
-  const rights = useRights();
-  const all = [
-    { title: "", show: true, entries: [{ to: "/", label: "Start" }] },
-    {
-      title: "People",
-      show: rights.seeAccounts,
-      entries: [
-        { to: "/users", label: "Users" },
-        { to: "/groups", label: "Groups" },
-        { to: "/aliases", label: "Aliases" },
-        { to: "/contacts", label: "Contacts" },
-        { to: "/resources", label: "Rooms and equipment" },
-        { to: "/shared-mailboxes", label: "Shared mailboxes" },
-        { to: "/public-folders", label: "Public folders" },
-        { to: "/check", label: "Check an address" },
-      ],
-    },
-    { title: "Mail", show: rights.seeAccounts, entries: [
-      { to: "/domains", label: "Domains" },
-      { to: "/records", label: "DNS records" },
-      ...(rights.read ? [
-        { to: "/messages", label: "Where is my message?" },
-        { to: "/queue", label: "Queue" },
-        { to: "/filter", label: "Junk and viruses" },
-        ...(rights.full ? [{ to: "/sending", label: "Sending" }] : []),
-        { to: "/figures", label: "Figures" },
-      ] : []),
-    ] },
-    {
-      title: "Sign-on",
-      show: rights.read,
-      entries: [
-        { to: "/sources", label: "Directories" },
-        { to: "/membership", label: "Membership" },
-        { to: "/kerberos", label: "Kerberos" },
-        { to: "/client-certificates", label: "Client certificates" },
-        { to: "/service-accounts", label: "Service accounts" },
-        { to: "/access", label: "Access rules" },
-        { to: "/failures", label: "Failed sign-ons" },
-      ],
-    },
-    {
-      title: "System",
-      show: rights.read,
-      entries: [
-        { to: "/cluster", label: "Cluster" },
-        { to: "/updates", label: "Updates" },
-        { to: "/backup", label: "Backup" },
-        { to: "/settings", label: "Settings" },
-        { to: "/networks", label: "Networks and times" },
-        { to: "/certificate", label: "Certificate" },
-        { to: "/log", label: "Log" },
-        { to: "/audit", label: "Audit log" },
-      ],
-    },
-  ];
-  return all.filter((section) => section.show);
-}
 
 export function Brand() {
   return (
@@ -107,10 +45,14 @@ function Frame() {
   const [opened, { toggle, close }] = useDisclosure(false);
   const here = useLocation().pathname;
   useEffect(close, [here, close]);
+  const areas = useAreas();
+  const area = areas.find((one) => one.tabs.some((tab) => isAt(tab, here)));
+  const queries = useQueryClient();
+  useActivity(useSession().data?.idle_seconds, () => queries.setQueryData(["session"], null));
   return (
     <AppShell
       header={{ height: 56 }}
-      navbar={{ width: 220, breakpoint: "sm", collapsed: { mobile: !opened } }}
+      navbar={{ width: 190, breakpoint: "sm", collapsed: { mobile: !opened } }}
       padding="md"
     >
       <a className="skip" href="#main">Skip to the page</a>
@@ -124,36 +66,34 @@ function Frame() {
         </Group>
       </AppShell.Header>
       <AppShell.Navbar p="xs" aria-label="Main menu">
-        <ScrollArea>
-          <Sections here={here} onGo={close} />
-        </ScrollArea>
+        {areas.map((one) => (
+          <NavLink key={one.label} component={Link} to={one.tabs[0].to} label={one.label} active={one === area} aria-current={one === area ? "page" : undefined} onClick={close} />
+        ))}
+        <Divider my="xs" />
+        <NavLink href="/mail" label="Open your mail" />
       </AppShell.Navbar>
       <AppShell.Main id="main" tabIndex={-1}>
+        {area && area.tabs.length > 1 && <Tabs area={area} here={here} />}
         <ReadOnlyBanner />
         <Outlet />
+        <SettingsHere path={here} />
         <Footer />
       </AppShell.Main>
     </AppShell>
   );
 }
 
-function Sections({ here, onGo }: { here: string; onGo: () => void }) {
-  return useEntries().map((section) => (
-    <div key={section.title}>
-      {section.title && <Text size="xs" fw={700} c="dimmed" tt="uppercase" px="sm" pt="md" pb={4}>{section.title}</Text>}
-      {section.entries.map((entry) => (
-        <NavLink
-          key={entry.to}
-          component={Link}
-          to={entry.to}
-          label={entry.label}
-          active={here === entry.to}
-          aria-current={here === entry.to ? "page" : undefined}
-          onClick={onGo}
-        />
-      ))}
-    </div>
-  ));
+/** The pages of the area that somebody is in. */
+function Tabs({ area, here }: { area: Area; here: string }) {
+  const strip = useRef<HTMLElement>(null);
+  useEffect(() => {
+    strip.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
+  }, [here]);
+  return (
+    <nav className="tabs" aria-label={area.label} ref={strip}>
+      {area.tabs.map((tab) => <Link key={tab.to} to={tab.to} aria-current={isAt(tab, here) ? "page" : undefined}>{tab.label}</Link>)}
+    </nav>
+  );
 }
 
 function Me() {

@@ -5,6 +5,9 @@ import type { ReactNode } from "react";
 export interface Column<T> {
   title: string;
   cell: (row: T) => ReactNode;
+  /** In place of the title above a table. */
+  head?: ReactNode;
+  sorted?: "ascending" | "descending";
 }
 
 /** Whether the window is as narrow as a phone. */
@@ -73,7 +76,7 @@ export function Listing<T>(props: {
           <Table.Thead>
             <Table.Tr>
               {choice && <Table.Th w={20}>{all}</Table.Th>}
-              {props.columns.map((column) => <Table.Th key={column.title}>{column.title}</Table.Th>)}
+              {props.columns.map((column) => <Table.Th key={column.title} aria-sort={column.sorted}>{column.head ?? column.title}</Table.Th>)}
             </Table.Tr>
           </Table.Thead>
           <Table.Tbody>

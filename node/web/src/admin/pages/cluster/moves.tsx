@@ -5,10 +5,10 @@ import { useState } from "react";
 import { api, type Schemas } from "../../../shared/api/client";
 import { bytes, when } from "../../../shared/format";
 import { Empty, Loaded } from "../../../shared/parts/feedback";
-import { Listing } from "../../../shared/parts/listing";
 import { OrderDialog } from "../../parts/order";
 import { useRights } from "../../../shared/session";
 import { LIVE } from "./cluster";
+import { Sortable } from "../../parts/sortable";
 
 type Move = Schemas["MoveView"];
 
@@ -35,12 +35,12 @@ export function Moves() {
         <Empty title="No mailbox is being moved">A mailbox is moved from the page of its user.</Empty>
       ) : (
         <>
-          <Listing label="Moves" rows={found} rowKey={(move) => move.id}
+          <Sortable label="Moves" rows={found} rowKey={(move) => move.id}
             columns={[
-              { title: "Mailbox", cell: (move) => move.name },
-              { title: "From", cell: (move) => `Store ${move.from}` },
-              { title: "To", cell: (move) => `Store ${move.to}` },
-              { title: "State", cell: (move) => <Badge color={STATES[move.state][1]} variant="light">{STATES[move.state][0]}</Badge> },
+              { title: "Mailbox", cell: (move) => move.name, by: true },
+              { title: "From", cell: (move) => `Store ${move.from}`, by: true },
+              { title: "To", cell: (move) => `Store ${move.to}`, by: true },
+              { title: "State", cell: (move) => <Badge color={STATES[move.state][1]} variant="light">{STATES[move.state][0]}</Badge>, by: (move) => move.state },
               { title: "Progress", cell: (move) => <MoveProgress move={move} /> },
               { title: "Asked for", cell: (move) => when(move.created) },
               { title: "", cell: (move) => rights.full && isOpen(move) ? (

@@ -5,11 +5,11 @@ import { type Schemas, sentence } from "../../../shared/api/client";
 import { bytes, span, when } from "../../../shared/format";
 import { Editor } from "../../../shared/parts/editor";
 import { Empty } from "../../../shared/parts/feedback";
-import { Listing } from "../../../shared/parts/listing";
 import { type Order, OrderButton, OrderDialog } from "../../parts/order";
 import { useRights } from "../../../shared/session";
 import type { Cluster } from "./cluster";
 import { InviteShown } from "./invites";
+import { Sortable } from "../../parts/sortable";
 
 type Node = Schemas["ClusterNode"];
 
@@ -28,15 +28,15 @@ export function Nodes({ cluster }: { cluster: Cluster }) {
   if (cluster.nodes.length === 0) return <Empty title="No node is known" />;
   return (
     <>
-      <Listing label="Nodes" rows={cluster.nodes} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
+      <Sortable label="Nodes" rows={cluster.nodes} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
         columns={[
-          { title: "Node", cell: (one) => `${one.id} ${one.host}` },
-          { title: "Site", cell: (one) => one.site },
+          { title: "Node", cell: (one) => `${one.id} ${one.host}`, by: true },
+          { title: "Site", cell: (one) => one.site, by: true },
           { title: "State", cell: (one) => <NodeBadge node={one} /> },
-          { title: "Behind", cell: (one) => unknown(one.domain_lag, "entries") },
+          { title: "Behind", cell: (one) => unknown(one.domain_lag, "entries"), by: (one) => one.domain_lag },
           { title: "Leads stores", cell: (one) => one.stores_led.join(", ") || "—" },
-          { title: "Free on disk", cell: (one) => bytes(one.disk_free) },
-          { title: "Version", cell: (one) => one.version || "—" },
+          { title: "Free on disk", cell: (one) => bytes(one.disk_free), by: (one) => one.disk_free },
+          { title: "Version", cell: (one) => one.version || "—", by: true },
         ]} />
       {node && <NodeDialog node={node} cluster={cluster} close={() => setOpened(null)} />}
     </>

@@ -5,10 +5,10 @@ import type { Schemas } from "../../../shared/api/client";
 import { bytes, when } from "../../../shared/format";
 import { Editor } from "../../../shared/parts/editor";
 import { Empty } from "../../../shared/parts/feedback";
-import { Listing } from "../../../shared/parts/listing";
 import { type Order, OrderDialog } from "../../parts/order";
 import { useRights } from "../../../shared/session";
 import { type Cluster, nodeName } from "./cluster";
+import { Sortable } from "../../parts/sortable";
 
 type Store = Schemas["ClusterStore"];
 type Replica = Schemas["ClusterReplica"];
@@ -19,14 +19,14 @@ export function Stores({ cluster }: { cluster: Cluster }) {
   if (cluster.stores.length === 0) return <Empty title="No store is known" />;
   return (
     <>
-      <Listing label="Stores" rows={cluster.stores} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
+      <Sortable label="Stores" rows={cluster.stores} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
         columns={[
-          { title: "Store", cell: (one) => `Store ${one.id}` },
-          { title: "Home", cell: (one) => nodeName(cluster, one.home) },
-          { title: "Led by", cell: (one) => nodeName(cluster, one.leader) },
+          { title: "Store", cell: (one) => `Store ${one.id}`, by: true },
+          { title: "Home", cell: (one) => nodeName(cluster, one.home), by: true },
+          { title: "Led by", cell: (one) => nodeName(cluster, one.leader), by: true },
           { title: "Replicas", cell: (one) => <Replicas store={one} cluster={cluster} /> },
-          { title: "Mailboxes", cell: (one) => one.mailboxes.toLocaleString() },
-          { title: "Size", cell: (one) => bytes(one.bytes) },
+          { title: "Mailboxes", cell: (one) => one.mailboxes.toLocaleString(), by: (one) => one.mailboxes },
+          { title: "Size", cell: (one) => bytes(one.bytes), by: (one) => one.bytes },
           { title: "Majority", cell: (one) => one.quorum ? <Badge color="green" variant="light">answers</Badge> : <Badge color="red" variant="filled">lost</Badge> },
         ]} />
       {store && <StoreDialog store={store} cluster={cluster} close={() => setOpened(null)} />}

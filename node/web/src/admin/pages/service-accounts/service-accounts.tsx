@@ -12,6 +12,7 @@ import { servicesLabel } from "../../../shared/parts/services";
 import { useRights } from "../../../shared/session";
 import { AddServiceAccount } from "./add";
 import { ChangeServiceAccount } from "./change";
+import { Sortable } from "../../parts/sortable";
 
 type Proxy = Schemas["ProxyView"];
 
@@ -31,12 +32,12 @@ export function ServiceAccountsPage() {
           found.length === 0 ? (
             <Empty title="Nobody may act as others">Every mailbox is opened by its owner alone.</Empty>
           ) : (
-            <Listing label="Service accounts" rows={found} rowKey={(one) => one.id} onOpen={(proxy) => setOpened({ proxy })}
+            <Sortable label="Service accounts" rows={found} rowKey={(one) => one.id} onOpen={(proxy) => setOpened({ proxy })}
               columns={[
-                { title: "Name", cell: (one) => (one.kind === "group" ? `Members of ${one.name}` : one.name) },
+                { title: "Name", cell: (one) => (one.kind === "group" ? `Members of ${one.name}` : one.name), by: true },
                 { title: "Acts as", cell: actsAs },
-                { title: "For", cell: (one) => servicesLabel(one.services) },
-                { title: "From", cell: (one) => one.networks || "Everywhere" },
+                { title: "For", cell: (one) => servicesLabel(one.services), by: true },
+                { title: "From", cell: (one) => one.networks || "Everywhere", by: true },
               ]} />
           )
         }

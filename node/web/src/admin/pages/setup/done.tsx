@@ -18,10 +18,10 @@ export function DoneStep({ done }: { done: SetupDone }) {
         </div>
       )}
       <Text>
-        Sign on as an administrator at <Anchor href={done.address}>{done.address}</Anchor>. Until its name is known in the network’s DNS,
+        Everybody’s mail is at <Anchor href={done.address}>{done.address}</Anchor>, and these pages are under <code>/admin</code> there. Until that name is known in the network’s DNS,
         use the address that you used for the set-up.
       </Text>
-      <div><Button component="a" href="/sign-on">Sign on</Button></div>
+      <div><Button component="a" href="/admin/sign-on">Sign on</Button></div>
     </Stack>
   );
 }

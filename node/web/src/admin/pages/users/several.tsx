@@ -104,7 +104,7 @@ export function SeveralEditor({ users, close, done }: { users: User[]; close: ()
         {yesNo("Address book", form.published, (published) => set({ published }), "Shown", "Not shown")}
         {yesNo("Password", form.mustChange, (mustChange) => set({ mustChange }), "Must choose another one", "Need not choose another one")}
         <Select label="May administer" placeholder={SAME} clearable data={RIGHTS} value={form.rights} onChange={(rights) => set({ rights })} />
-        <NumberInput label="Largest mailbox in MiB" description="0 is unlimited" placeholder={SAME} value={form.quota} onChange={(quota) => set({ quota })} min={0} />
+        <NumberInput label="Largest mailbox in MB" description="0 is unlimited" placeholder={SAME} value={form.quota} onChange={(quota) => set({ quota })} min={0} />
         <NumberInput label="Most messages" description="0 is unlimited" placeholder={SAME} value={form.items} onChange={(items) => set({ items })} min={0} allowDecimal={false} />
         {COMMON.map(([field, label]) => (
           <TextInput key={field} label={label} placeholder={SAME} value={form.person[field] ?? ""}

@@ -8,10 +8,10 @@ import { useDomains } from "../../parts/accounts";
 import { Editor } from "../../../shared/parts/editor";
 import { Empty, fieldError, Loaded } from "../../../shared/parts/feedback";
 import { GroupChoice } from "../../parts/group-choice";
-import { Listing } from "../../../shared/parts/listing";
 import { Page } from "../../../shared/parts/page";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { RIGHTS, rightsLabel, useRights } from "../../../shared/session";
+import { Sortable } from "../../parts/sortable";
 
 type Template = Schemas["TemplateView"];
 
@@ -33,13 +33,13 @@ export function TemplatesPage() {
           found.length === 0 ? (
             <Empty title="There are no templates yet">With one, new users get groups, limits and addresses by themselves.</Empty>
           ) : (
-            <Listing label="Templates" rows={found} rowKey={(one) => one.id} onOpen={(template) => setOpened({ template })}
+            <Sortable label="Templates" rows={found} rowKey={(one) => one.id} onOpen={(template) => setOpened({ template })}
               columns={[
-                { title: "Template", cell: (one) => one.name },
-                { title: "Groups", cell: (one) => one.group_names.filter(Boolean).join(", ") || "—" },
-                { title: "Largest mailbox", cell: (one) => (one.quota_bytes === 0 ? "unlimited" : one.quota_bytes ? bytes(one.quota_bytes) : "—") },
+                { title: "Template", cell: (one) => one.name, by: true },
+                { title: "Groups", cell: (one) => one.group_names.filter(Boolean).join(", ") || "—", by: true },
+                { title: "Largest mailbox", cell: (one) => (one.quota_bytes === 0 ? "unlimited" : one.quota_bytes ? bytes(one.quota_bytes) : "—"), by: (one) => one.quota_bytes },
                 { title: "Addresses", cell: (one) => one.addresses.join(", ") || "—" },
-                { title: "Administers", cell: (one) => (one.rights === "none" ? "—" : rightsLabel(one.rights)) },
+                { title: "Administers", cell: (one) => (one.rights === "none" ? "—" : rightsLabel(one.rights)), by: true },
               ]} />
           )
         }
@@ -95,9 +95,9 @@ function TemplateEditor({ before, close }: { before?: Template; close: () => voi
         <GroupChoice label="Groups" description="Local groups that the users become members of" groups={groups} set={setGroups} readOnly={readOnly} error={fieldError(save.error, "groups")} />
         <Textarea label="Further addresses" description="Patterns with {name}, {given} and {surname}, such as {given}.{surname}; one in each line" value={addresses} readOnly={readOnly}
           autosize minRows={1} onChange={(e) => setAddresses(e.currentTarget.value)} error={fieldError(save.error, "addresses")} autoCapitalize="none" spellCheck={false} />
-        <NumberInput label="Largest mailbox in MiB" description="0 is unlimited" placeholder="as the settings say" value={quota} onChange={setQuota} min={0} readOnly={readOnly} />
+        <NumberInput label="Largest mailbox in MB" description="0 is unlimited" placeholder="as the settings say" value={quota} onChange={setQuota} min={0} readOnly={readOnly} />
         <NumberInput label="Most messages" placeholder="unlimited" value={items} onChange={setItems} min={0} allowDecimal={false} readOnly={readOnly} />
-        <NumberInput label="Largest message to send in MiB" placeholder="as the settings say" value={largest} onChange={setLargest} min={0} readOnly={readOnly} />
+        <NumberInput label="Largest message to send in MB" placeholder="as the settings say" value={largest} onChange={setLargest} min={0} readOnly={readOnly} />
         <Switch label="Mail of the own domain only" description="Neither send to others nor get mail from them" checked={inside} disabled={readOnly}
           onChange={(e) => setInside(e.currentTarget.checked)} />
         <Select label="May administer" data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly}

@@ -37,12 +37,12 @@ export function UsersPage() {
       filter={`Not signed on for ${IDLE} days`}
       load={(query, idle) => api("get", "/users", { query: { ...query, idle_days: idle ? IDLE : undefined } })}
       columns={[
-        { title: "Name", cell: (user) => user.display_name || user.name },
-        { title: "Address", cell: (user) => user.mail },
-        { title: "Kind", cell: (user) => (user.mapped ? "Directory" : "Local") },
-        { title: "State", cell: (user) => <StateBadge user={user} /> },
-        { title: "Last sign-on", cell: (user) => (user.last_sign_on ? when(user.last_sign_on) : "—") },
-        { title: "Administers", cell: (user) => (user.effective_rights === "none" ? "—" : rightsLabel(user.effective_rights)) },
+        { title: "Name", cell: (user) => user.display_name || user.name, by: "display_name" },
+        { title: "Address", cell: (user) => user.mail, by: "mail" },
+        { title: "Kind", cell: (user) => (user.mapped ? "Directory" : "Local"), by: "origin" },
+        { title: "State", cell: (user) => <StateBadge user={user} />, by: "state" },
+        { title: "Last sign-on", cell: (user) => (user.last_sign_on ? when(user.last_sign_on) : "—"), by: "last_sign_on" },
+        { title: "Administers", cell: (user) => (user.effective_rights === "none" ? "—" : rightsLabel(user.effective_rights)), by: "rights" },
       ]}
       editor={(opened, close) => (opened.id ? <ExistingUser id={opened.id} close={close} /> : <UserEditor close={close} />)}
       several={(chosen, close, done) => <SeveralEditor users={chosen} close={close} done={done} />}
@@ -157,10 +157,10 @@ function UserEditor({ before, close, first }: { before?: User; close: () => void
             {before && before.effective_rights !== before.rights && (
               <Text size="sm" c="dimmed">With the rights of groups: {rightsLabel(before.effective_rights)}.</Text>
             )}
-            <NumberInput label="Largest mailbox in MiB" placeholder="as the settings say" value={quota} onChange={setQuota} min={0} readOnly={readOnly}
+            <NumberInput label="Largest mailbox in MB" placeholder="as the settings say" value={quota} onChange={setQuota} min={0} readOnly={readOnly}
               description={`0 is unlimited${before ? `; in use: ${bytes(before.used_bytes)} in ${before.used_items ?? "—"} messages` : ""}`} />
             <NumberInput label="Most messages" placeholder="unlimited" value={items} onChange={setItems} min={0} allowDecimal={false} readOnly={readOnly} />
-            <NumberInput label="Largest message to send in MiB" placeholder="as the settings say" value={largest} onChange={setLargest} min={0} readOnly={readOnly} />
+            <NumberInput label="Largest message to send in MB" placeholder="as the settings say" value={largest} onChange={setLargest} min={0} readOnly={readOnly} />
             <Switch label="Mail of the own domain only" description="Neither sends to others nor gets mail from them" checked={inside} disabled={readOnly}
               onChange={(e) => setInside(e.currentTarget.checked)} />
             {before?.effective_own_domain_only && !before.own_domain_only && (

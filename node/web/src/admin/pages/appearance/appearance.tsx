@@ -1,0 +1,170 @@
+import { Button, CloseButton, FileButton, Grid, Group, Input, NativeSelect, Paper, SimpleGrid, Stack, Text, Textarea, TextInput, Title } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { type ReactNode, useState } from "react";
+
+import { api, request, type Schemas } from "../../../shared/api/client";
+import { lines } from "../../../shared/format";
+import { LANGUAGES } from "../../../shared/language";
+import { fieldError, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
+import { Page } from "../../../shared/parts/page";
+import { useRights } from "../../../shared/session";
+import { useDomains } from "../../parts/accounts";
+import { amount, AmountInput, BYTES, SECONDS } from "../../settings/amount";
+import { Preview, USUAL } from "./preview";
+
+type Look = Schemas["AppearanceForm"];
+
+const MAX_LINKS = 8;
+
+const QUESTIONS = [
+  ["rules", "Sort mail by their own rules"],
+  ["forward_outside", "Let rules pass mail on to other servers"],
+  ["remote_pictures", "See pictures of other servers on request"],
+  ["offline", "Keep mail in the browser, to read it offline"],
+] as const;
+
+const pathOf = (domain: string) => (domain ? `/domains/${domain}/appearance` : "/appearance");
+
+function useLook(domain: string) {
+  return useQuery({ queryKey: ["appearance", domain], queryFn: () => request<Look>("get", pathOf(domain)) });
+}
+
+export function AppearancePage() {
+  const rights = useRights();
+  const domains = useDomains().data ?? [];
+  const [chosen, setChosen] = useState("");
+  // the administrator of one domain has only that one
+  const domain = chosen || (rights.read ? "" : (domains[0]?.id ?? ""));
+  const [general, own] = [useLook(""), useLook(domain)];
+  const choices = [...(rights.read ? [{ value: "", label: "All domains" }] : []), ...domains.map((one) => ({ value: one.id, label: one.name }))];
+  return (
+    <Page title="Appearance" about="What the webmail looks like, and what people may do there. What a domain leaves empty is as for all domains.">
+      <NativeSelect label="For" data={choices} value={domain} onChange={(e) => setChosen(e.currentTarget.value)} maw={320} />
+      <Loaded query={own}>{(look) => <Form key={domain} domain={domain} saved={look} general={(domain && general.data) || {}} />}</Loaded>
+    </Page>
+  );
+}
+
+function Part({ title, children }: { title: string; children: ReactNode }) {
+  return (
+    <Paper withBorder p="md" component="section" aria-label={title}>
+      <Stack>
+        <Title order={2} size="h4">{title}</Title>
+        {children}
+      </Stack>
+    </Paper>
+  );
+}
+
+function Form({ domain, saved, general }: { domain: string; saved: Look; general: Look }) {
+  const [queries, rights] = [useQueryClient(), useRights()];
+  const readOnly = domain ? !rights.changeAccounts : !rights.full;
+  const [look, setLook] = useState(saved);
+  const [hosts, setHosts] = useState((saved.hosts ?? []).join("\n"));
+  const onSuccess = (answer: Look) => queries.setQueryData(["appearance", domain], answer);
+  const save = useMutation({ mutationFn: () => request<Look>("put", pathOf(domain), { ...look, hosts: lines(hosts) }), onSuccess });
+  const logo = useMutation({ mutationFn: (file: Blob) => request<Look>("put", `${pathOf(domain)}/logo`, file), onSuccess });
+  const set = (change: Look) => {
+    save.reset();
+    setLook({ ...look, ...change });
+  };
+  const text = (field: "name" | "colour" | "notice" | "signature", usual = "") => ({
+    value: look[field] ?? "", placeholder: general[field] ?? usual, readOnly, error: fieldError(save.error, field),
+    onChange: (e: { currentTarget: { value: string } }) => set({ [field]: e.currentTarget.value }),
+  });
+  const number = (field: "max_attachment_bytes" | "session_seconds" | "idle_seconds", units: typeof BYTES) => ({
+    units, initial: saved[field], readOnly, error: fieldError(save.error, field),
+    placeholder: general[field] ? amount(general[field], units) : "as the settings say",
+    onChange: (value: number | null) => set({ [field]: value }),
+  });
+  const answer = (field: (typeof QUESTIONS)[number][0] | "conversations") => ({
+    value: String(look[field] ?? ""), disabled: readOnly,
+    data: [
+      { value: "", label: `${domain ? "As for all domains" : "As usual"}: ${general[field] === false ? "no" : "yes"}` },
+      { value: "true", label: "Yes" },
+      { value: "false", label: "No" },
+    ],
+    onChange: (e: { currentTarget: { value: string } }) => set({ [field]: e.currentTarget.value ? e.currentTarget.value === "true" : null }),
+  });
+  const names = new Intl.DisplayNames("en", { type: "language" });
+  return (
+    <Grid gap="xl">
+      <Grid.Col span={{ base: 12, lg: 7 }}>
+        <form noValidate onSubmit={(event) => { event.preventDefault(); save.mutate(); }}>
+          <Stack>
+            <Part title="Look">
+              <TextInput label="Name" {...text("name", "Posthouse")} />
+              <Group align="flex-start" wrap="nowrap" gap="xs">
+                <TextInput label="Colour" flex={1} maw={260} spellCheck={false} {...text("colour", USUAL)} />
+                <Input type="color" aria-label="Pick it" w={64} mt={25} disabled={readOnly} onChange={(e) => set({ colour: e.currentTarget.value })}
+                  value={/^#[0-9a-f]{6}$/i.test(look.colour ?? "") ? look.colour! : (general.colour ?? USUAL)} />
+              </Group>
+              {!readOnly && (
+                <Group gap="xs">
+                  <FileButton onChange={(file) => file && logo.mutate(file)} accept="image/png,image/jpeg,image/svg+xml" inputProps={{ "aria-label": "Logo" }}>
+                    {(button) => <Button {...button} variant="default" loading={logo.isPending}>{saved.logo ? "Choose another logo" : "Choose a logo"}</Button>}
+                  </FileButton>
+                  {saved.logo && <Button variant="default" onClick={() => logo.mutate(new Blob([]))}>Remove the logo</Button>}
+                  <Text size="sm" c="dimmed">PNG, JPEG or SVG up to 100 KB; it is saved at once.</Text>
+                </Group>
+              )}
+              <ProblemAlert error={logo.error} />
+              <Textarea label="Notice on the sign-on page" autosize {...text("notice")} />
+              <Links links={look.links ?? []} set={(links) => set({ links: links.length > 0 ? links : null })} readOnly={readOnly} error={fieldError(save.error, "links")} />
+              {domain && (
+                <Textarea label="Host names" description="One a line. Who comes by one of them sees this look before the sign-on, too." autosize readOnly={!rights.full}
+                  value={hosts} onChange={(e) => { save.reset(); setHosts(e.currentTarget.value); }} error={fieldError(save.error, "hosts")} autoCapitalize="none" spellCheck={false} />
+              )}
+            </Part>
+            <Part title="People may">
+              <SimpleGrid cols={{ base: 1, sm: 2 }}>{QUESTIONS.map(([field, label]) => <NativeSelect key={field} label={label} {...answer(field)} />)}</SimpleGrid>
+              <AmountInput label="Attach files up to" {...number("max_attachment_bytes", BYTES)} />
+            </Part>
+            <Part title="Until they choose">
+              <SimpleGrid cols={{ base: 1, sm: 2 }}>
+                <NativeSelect label="Language, if theirs is missing" value={look.language ?? ""} disabled={readOnly} onChange={(e) => set({ language: e.currentTarget.value })}
+                  data={[{ value: "", label: domain ? "As for all domains" : "As usual: English" }, ...LANGUAGES.map((value) => ({ value, label: names.of(value) ?? value }))]} />
+                <NativeSelect label="Mail in conversations" {...answer("conversations")} />
+              </SimpleGrid>
+              <Textarea label="Signature" description="SIGNATURE_HELP" autosize minRows={3} {...text("signature")} />
+            </Part>
+            {(domain || saved.session_seconds || saved.idle_seconds) && (
+              <Part title="Shorter sessions">
+                <AmountInput label="Longest session" {...number("session_seconds", SECONDS)} />
+                <AmountInput label="Sign off without a key or a click after" {...number("idle_seconds", SECONDS)} />
+              </Part>
+            )}
+            <ProblemAlert error={save.error} />
+            {!readOnly && (
+              <Group>
+                <Button type="submit" loading={save.isPending}>Save</Button>
+                <Text size="sm" role="status">{save.isSuccess && "Saved. People see it when they load the webmail anew."}</Text>
+              </Group>
+            )}
+          </Stack>
+        </form>
+      </Grid.Col>
+      <Grid.Col span={{ base: 12, lg: 5 }}><Preview look={{ ...look, logo: saved.logo }} general={general} /></Grid.Col>
+    </Grid>
+  );
+}
+
+type Link = Schemas["AppearanceLink"];
+
+function Links({ links, set, readOnly, error }: { links: Link[]; set: (links: Link[]) => void; readOnly: boolean; error?: string }) {
+  const change = (at: number, change: Partial<Link>) => set(links.map((link, place) => (place === at ? { ...link, ...change } : link)));
+  return (
+    <Input.Wrapper label="Links" labelElement="div" description="On the sign-on page and in the menu: help desk, privacy, imprint." error={error}>
+      <Stack gap="xs" my={4} align="flex-start">
+        {links.map((link, at) => (
+          <Group key={at} gap="xs" wrap="nowrap" w="100%">
+            <TextInput aria-label={`Label of link ${at + 1}`} placeholder="Help desk" flex={1} value={link.label} readOnly={readOnly} onChange={(e) => change(at, { label: e.currentTarget.value })} />
+            <TextInput aria-label={`Address of link ${at + 1}`} placeholder="https://, mailto: or tel:" flex={2} value={link.url} readOnly={readOnly} onChange={(e) => change(at, { url: e.currentTarget.value })} />
+            {!readOnly && <CloseButton aria-label={`Remove link ${at + 1}`} onClick={() => set(links.filter((_, place) => place !== at))} />}
+          </Group>
+        ))}
+        {!readOnly && links.length < MAX_LINKS && <Button variant="default" size="xs" onClick={() => set([...links, { label: "", url: "" }])}>Add a link</Button>}
+      </Stack>
+    </Input.Wrapper>
+  );
+}
