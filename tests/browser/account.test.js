@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { after, before, test } from "node:test";
 
-import { assertFits, DESK, finish, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertFits, DESK, finish, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const ADMIN = process.env.POSTHOUSE_ADMIN ?? "admin";
@@ -151,7 +151,7 @@ test("an administrator sees and ends what a user signs on with", async () => {
   const tab = await open(browser, URL);
   const { page } = tab;
   await signOn(page, URL, ADMIN, PASSWORD);
-  await page.getByRole("link", { name: "Users", exact: true }).click();
+  await go(page, "Users");
   await page.getByRole("button", { name: "Chen" }).click();
   const dialog = page.getByRole("dialog", { name: /^Chen/ });
   await dialog.getByRole("tab", { name: "Sign-on" }).click();
@@ -179,7 +179,7 @@ test("whoever must choose a new password is asked for it at the sign-on", async 
   const tab = await open(browser, URL);
   const { page } = tab;
   await signOn(page, URL, ADMIN, PASSWORD);
-  await page.getByRole("link", { name: "Users", exact: true }).click();
+  await go(page, "Users");
   await page.getByRole("button", { name: "Chen" }).click();
   const dialog = page.getByRole("dialog", { name: /^Chen/ });
   await dialog.getByRole("tab", { name: "Sign-on" }).click();

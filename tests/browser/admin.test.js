@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { assertFits, DESK, finish, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertFits, DESK, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const NAME = process.env.POSTHOUSE_ADMIN ?? "admin";
@@ -21,11 +21,6 @@ async function administrator(viewport = DESK) {
   await signOn(tab.page, URL, NAME, PASSWORD);
   await tab.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
   return tab;
-}
-
-async function go(page, name) {
-  await page.getByRole("link", { name, exact: true }).click();
-  await page.getByRole("heading", { name, level: 1 }).waitFor();
 }
 
 async function search(page, text) {
@@ -87,7 +82,7 @@ test("a session that ends on the server leads back to the sign-on page", async (
     headers: { "x-posthouse-request": "1" }, ignoreHTTPSErrors: true,
   });
   assert.equal(answer.status(), 204);
-  await tab.page.getByRole("link", { name: "Queue", exact: true }).click();
+  await tab.page.getByRole("link", { name: "Mail", exact: true }).click();
   await tab.page.getByRole("heading", { name: "Sign on" }).waitFor();
   await finish(tab);
 });
@@ -262,7 +257,8 @@ test("every page of the administration shows itself, on a desk and on a phone", 
   const pages = [
     ["Users", "/users"], ["Groups", "/groups"], ["Aliases", "/aliases"], ["Contacts", "/contacts"],
     ["Rooms and equipment", "/resources"], ["Check an address", "/check"], ["Domains", "/domains"], ["Queue", "/queue"], ["Directories", "/sources"],
-    ["Membership", "/membership"], ["Kerberos", "/kerberos"], ["Failed sign-ons", "/failures"], ["Settings", "/settings"], ["Audit log", "/audit"],
+    ["Membership", "/membership"], ["Kerberos", "/kerberos"], ["Failed sign-ons", "/failures"], ["All settings", "/settings"], ["Address book", "/address-book"],
+    ["Passwords", "/passwords"], ["Audit log", "/audit"],
     ["Shared mailboxes", "/shared-mailboxes"], ["Public folders", "/public-folders"], ["Your account", "/account"],
   ];
   for (const [size, viewport] of [["desk", DESK], ["phone", PHONE]]) {
@@ -279,10 +275,10 @@ test("every page of the administration shows itself, on a desk and on a phone", 
     }
     if (size === "phone") {
       await tab.page.getByRole("button", { name: "Menu" }).click();
-      await tab.page.getByRole("link", { name: "Groups", exact: true }).waitFor();
+      await tab.page.getByRole("link", { name: "System", exact: true }).waitFor();
       await tab.page.waitForTimeout(300);
       await shot(tab.page, "phone-menu");
-      await tab.page.getByRole("link", { name: "Users", exact: true }).click();
+      await tab.page.getByRole("link", { name: "People", exact: true }).click();
       await tab.page.getByRole("button", { name: "Add a user" }).click();
       await tab.page.getByRole("dialog").getByLabel("Login name").waitFor();
       await shot(tab.page, "phone-user-add");
@@ -297,12 +293,12 @@ test("a setting can be changed and goes back to its default", async () => {
   const tab = await administrator();
   const { page } = tab;
   const dialog = page.getByRole("dialog");
-  await go(page, "Settings");
+  await go(page, "All settings");
   const open = () => page.getByRole("row", { name: /ldap.time_limit_seconds/ }).getByRole("button").click();
   await open();
   await dialog.getByRole("textbox").fill("44");
   await dialog.getByRole("button", { name: "Save" }).click();
-  await page.getByText("44 (changed)").waitFor();
+  await page.getByText("44 seconds (changed)").waitFor();
   await open();
   await dialog.getByRole("button", { name: "Back to the default" }).click();
   await dialog.waitFor({ state: "hidden" });
@@ -365,8 +361,13 @@ test("whoever has fewer rights sees fewer pages, and no rights only the own acco
     await signOn(other.page, URL, name, "a test password 5");
     await other.page.getByText("You are signed on as").waitFor();
     const links = await other.page.getByRole("navigation").getByRole("link").allInnerTexts();
-    const expected = rights === "none" ? ["Start"] : ["Start", "Users", "Groups", "Aliases", "Contacts", "Rooms and equipment", "Shared mailboxes", "Public folders", "Check an address", "Domains", "DNS records"];
+    const expected = rights === "none" ? ["Start", "Open your mail"] : ["Start", "People", "Mail", "Webmail", "Open your mail"];
     assert.deepEqual(links, expected);
+    if (rights !== "none") {
+      await go(other.page, "Domains");
+      const tabs = await other.page.getByRole("navigation", { name: "Mail", exact: true }).getByRole("link").allInnerTexts();
+      assert.deepEqual(tabs, ["Domains", "DNS records", "Check an address"]);
+    }
     await shot(other.page, `rights-${rights}`);
     await other.page.goto(`${URL}/settings`);
     await other.page.getByRole("alert").waitFor();

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { assertFits, DESK, finish, launch, need, open, PHONE, servesAt, shot, signOn } from "./browser.js";
+import { assertFits, DESK, finish, go, launch, need, open, PHONE, servesAt, shot, signOn } from "./browser.js";
 
 const PASSPHRASE = "canary of a backup";
 
@@ -25,7 +25,7 @@ test("what one node gives, a blank one takes", async () => {
   const url = need("POSTHOUSE_URL");
   const tab = await open(browser, url, DESK);
   await signOn(tab.page, url, "admin", need("POSTHOUSE_PASSWORD"));
-  await tab.page.getByRole("link", { name: "Backup", exact: true }).click();
+  await go(tab.page, "Backup");
   await tab.page.getByText("No backup was taken so far").waitFor();
   const passphrase = tab.page.getByRole("textbox", { name: "Passphrase", exact: true });
   const again = tab.page.getByRole("textbox", { name: "Passphrase again" });

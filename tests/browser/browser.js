@@ -104,6 +104,28 @@ export async function signOn(page, url, name, password) {
   await page.getByRole("button", { name: "Sign on", exact: true }).click();
 }
 
+/** The pages of the administration by the areas of its menu. */
+const AREAS = {
+  "People": ["Users", "Groups", "Aliases", "Contacts", "Rooms and equipment", "Shared mailboxes", "Public folders", "Address book"],
+  "Mail": ["Domains", "DNS records", "Where is my message?", "Check an address", "Queue", "Junk and viruses", "Sending", "Limits", "Figures"],
+  "Webmail": ["Appearance", "Sessions and pictures"],
+  "Sign-on": ["Directories", "Membership", "Kerberos", "Passwords", "Client certificates", "Service accounts", "Access rules", "Failed sign-ons"],
+  "System": ["Cluster", "Updates", "Backup", "Certificate", "Networks and times", "Log", "Audit log", "All settings"],
+};
+
+/** Opens a page of the administration as people do: by the menu and a tab. */
+export async function go(page, name) {
+  const area = Object.keys(AREAS).find((one) => AREAS[one].includes(name));
+  const tabs = page.getByRole("navigation", { name: area, exact: true });
+  if (!(await tabs.isVisible())) {
+    if (page.viewportSize().width < 768) await page.getByRole("button", { name: "Menu" }).click();
+    await page.getByRole("navigation", { name: "Main menu" }).getByRole("link", { name: area, exact: true }).click();
+  }
+  await tabs.getByRole("link", { name, exact: true }).click();
+  await page.getByRole("heading", { name, level: 1 }).waitFor();
+  await loaded(page);
+}
+
 /** A node with free ports writes where it listens into a file, anew when its services start. */
 export async function servesAt(browser) {
   const context = await browser.newContext({ ignoreHTTPSErrors: true });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { assertFits, finish, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertFits, finish, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
@@ -109,7 +109,7 @@ test("an administrator makes a shared mailbox and public folders, which a user t
   const tab = await account("admin");
   const { page } = tab;
   const dialog = page.getByRole("dialog");
-  await page.getByRole("link", { name: "Shared mailboxes" }).click();
+  await go(page, "Shared mailboxes");
   await page.getByRole("button", { name: "Add a shared mailbox" }).click();
   await dialog.getByLabel(/^Name/).fill("info");
   await dialog.getByLabel("Add a member").fill("anna");
@@ -122,7 +122,7 @@ test("an administrator makes a shared mailbox and public folders, which a user t
   await shot(page, "shared-mailbox");
   await dialog.getByRole("button", { name: "Cancel" }).click();
 
-  await page.getByRole("link", { name: "Public folders" }).click();
+  await go(page, "Public folders");
   await page.getByRole("button", { name: "Begin with public folders" }).click();
   for (const [button, name, save] of [["Add a folder", "News", "Save"], ["Add", "Holidays", "Add"]]) {
     await page.getByRole("button", { name: button, exact: true }).click();

@@ -10,7 +10,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { assertFits, DESK, finish, launch, need, open, shot, signOn } from "./browser.js";
+import { assertFits, DESK, finish, go, launch, need, open, shot, signOn } from "./browser.js";
 
 const SCENE = process.env.POSTHOUSE_SCENE ?? "whole";
 const URLS = need("POSTHOUSE_NODE_URLS").split(",").map((url) => url.trim().replace(/\/$/, ""));
@@ -34,11 +34,6 @@ async function administrator(url) {
   await signOn(tab.page, url, NAME, PASSWORD);
   await tab.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
   return tab;
-}
-
-async function go(page, name) {
-  await page.getByRole("link", { name, exact: true }).click();
-  await page.getByRole("heading", { name, level: 1 }).waitFor();
 }
 
 /** The row of a node in the table of nodes. */
@@ -97,7 +92,7 @@ scene("cut", "on a node that is cut off every page says that settings are read-o
   const { page, complaints } = tab;
   const banner = page.getByRole("alert").filter({ hasText: "Settings are read-only on this node" });
   await banner.waitFor({ timeout: SETTLES });
-  for (const name of ["Users", "Groups", "Domains", "Settings", "Cluster"]) {
+  for (const name of ["Users", "Groups", "Domains", "All settings", "Cluster"]) {
     await go(page, name);
     await banner.waitFor();
   }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { assertFits, DESK, finish, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertFits, DESK, finish, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const NAME = process.env.POSTHOUSE_ADMIN ?? "admin";
@@ -16,8 +16,7 @@ async function clusterPage(viewport = DESK) {
   const tab = await open(browser, URL, viewport, { permissions: ["clipboard-read", "clipboard-write"] });
   await signOn(tab.page, URL, NAME, PASSWORD);
   await tab.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
-  if (viewport === PHONE) await tab.page.getByRole("button", { name: "Menu" }).click();
-  await tab.page.getByRole("link", { name: "Cluster", exact: true }).click();
+  await go(tab.page, "Cluster");
   await tab.page.getByRole("heading", { name: "Cluster", level: 1 }).waitFor();
   return tab;
 }
@@ -106,7 +105,7 @@ test("an order says first what it does, and nothing is done before it is confirm
 test("the page of a user shows where the mailbox is", async () => {
   const tab = await clusterPage();
   const { page } = tab;
-  await page.getByRole("link", { name: "Users", exact: true }).click();
+  await go(page, "Users");
   await page.getByPlaceholder("Search name, address, phone").fill(NAME.split("@")[0]);
   await page.getByRole("table").getByRole("button").first().click();
   const dialog = page.getByRole("dialog");

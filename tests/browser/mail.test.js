@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { assertFits, DESK, finish, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertFits, DESK, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const NAME = process.env.POSTHOUSE_ADMIN ?? "admin";
@@ -17,12 +17,6 @@ async function administrator(viewport = DESK) {
   await signOn(tab.page, URL, NAME, PASSWORD);
   await tab.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
   return tab;
-}
-
-async function go(page, name) {
-  await page.getByRole("link", { name, exact: true }).click();
-  await page.getByRole("heading", { name, level: 1 }).waitFor();
-  await loaded(page);
 }
 
 test("the pages about mail show what there is, on a desk and on a phone", async () => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 
-import { assertFits, DESK, finish, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertFits, DESK, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const NAME = process.env.POSTHOUSE_ADMIN ?? "admin";
@@ -110,7 +110,7 @@ test("users are made from a table with a template, after a look, and their new p
   const saved = readFileSync(await (await saving).path(), "utf8");
   const [, password] = /^Name;Password\nemil;([A-Za-z0-9-]{23})\n$/.exec(saved) ?? [];
   assert.ok(password, saved);
-  await page.getByRole("link", { name: "Users", exact: true }).click();
+  await go(page, "Users");
   await page.getByRole("button", { name: "Emil Zoë" }).waitFor();
 
   const emil = await open(browser, URL);

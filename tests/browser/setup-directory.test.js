@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { assertFits, DESK, finish, launch, need, open, servesAt, shot, signOn } from "./browser.js";
+import { assertFits, DESK, finish, go, launch, need, open, servesAt, shot, signOn } from "./browser.js";
 
 const URL = need("POSTHOUSE_SETUP_URL").replace(/\/$/, "");
 const DOMAIN = need("POSTHOUSE_AD_DOMAIN");
@@ -68,7 +68,7 @@ test("a new domain joins a directory by its name, an administrator and the passw
 
   const admin = await open(browser, url, DESK);
   await signOn(admin.page, url, "admin", PASSWORD);
-  await admin.page.getByRole("link", { name: "Membership", exact: true }).click();
+  await go(admin.page, "Membership");
   await admin.page.getByRole("heading", { name: DOMAIN }).waitFor();
   await admin.page.getByText("POSTHOUSE$", { exact: true }).waitFor();
   await shot(admin.page, "setup-directory-4-membership");

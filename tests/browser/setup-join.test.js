@@ -6,7 +6,7 @@
 // POSTHOUSE_LINK           where other nodes reach the fresh one
 import { after, before, test } from "node:test";
 
-import { assertFits, DESK, finish, launch, need, open, servesAt, shot, signOn } from "./browser.js";
+import { assertFits, DESK, finish, go, launch, need, open, servesAt, shot, signOn } from "./browser.js";
 
 const URL = need("POSTHOUSE_SETUP_URL").replace(/\/$/, "");
 const NAME = process.env.POSTHOUSE_ADMIN ?? "admin";
@@ -50,7 +50,7 @@ test("a fresh node joins by the code of an invitation", async () => {
   const second = await open(browser, url, DESK);
   await signOn(second.page, url, NAME, need("POSTHOUSE_PASSWORD"));
   await second.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
-  await second.page.getByRole("link", { name: "Cluster", exact: true }).click();
+  await go(second.page, "Cluster");
   const rows = second.page.getByRole("table", { name: "Nodes" }).getByRole("row").filter({ hasText: "active" });
   await rows.nth(1).waitFor({ timeout: 60_000 });
   await second.page.getByText("second.example.test").first().waitFor();

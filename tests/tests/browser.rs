@@ -44,6 +44,15 @@ fn a_domain_is_administered_in_the_browser() -> Result<()> {
 }
 
 #[test]
+fn settings_lists_and_appearance_are_handled_in_the_browser() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut command = scenarios("house.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    run(&mut command, "the areas of the administration")
+}
+
+#[test]
 fn mail_from_and_to_the_internet_is_handled_in_the_browser() -> Result<()> {
     install()?;
     let node = TestNode::start()?;

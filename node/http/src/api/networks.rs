@@ -45,7 +45,7 @@ pub(super) fn check(context: &Context, networks: &str) -> Result<(), Problem> {
     network_names(networks).map_err(|error| Problem::invalid("networks", &error))?;
     match context.directory.unknown_networks(networks) {
         Some(name) => Err(Problem::invalid("networks", format!("there is no group @{name}"))
-            .remedy("Make it on the page Networks first.".to_owned())),
+            .remedy("Make it on the page Networks and times first.".to_owned())),
         None => Ok(()),
     }
 }

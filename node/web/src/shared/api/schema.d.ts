@@ -77,6 +77,41 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/appearance": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** What holds for all domains that have nothing of their own. */
+        get: operations["get_appearance"];
+        /** Replaces what holds for all domains that have nothing of their own. */
+        put: operations["put_appearance"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/appearance/logo": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Sets the logo of all domains that have none: a PNG, JPEG or SVG of at most 100 KB. An empty body removes it. */
+        put: operations["put_logo"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/audit": {
         parameters: {
             query?: never;
@@ -498,6 +533,41 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/domains/{id}/appearance": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** What is set for a domain. */
+        get: operations["get_domain_appearance"];
+        /** Replaces what is set for a domain. */
+        put: operations["put_domain_appearance"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/domains/{id}/appearance/logo": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Sets the logo of a domain: a PNG, JPEG or SVG of at most 100 KB. An empty body removes it. */
+        put: operations["put_domain_logo"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/domains/{id}/elsewhere": {
         parameters: {
             query?: never;
@@ -705,6 +775,23 @@ export interface paths {
         get: operations["list_keytab"];
         /** Takes a keytab into use: the file as it is. */
         put: operations["put_keytab"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/logos/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** A logo, by the name in its address. */
+        get: operations["get_logo"];
+        put?: never;
         post?: never;
         delete?: never;
         options?: never;
@@ -1186,6 +1273,26 @@ export interface paths {
         post: operations["sign_on"];
         /** Signs off. */
         delete: operations["sign_off"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/activity": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Says that somebody has pressed a key or clicked: the idle time of the session begins anew. So it does with every operation that changes
+         *     something, and with nothing that only reads.
+         */
+        post: operations["activity"];
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -1863,6 +1970,23 @@ export interface paths {
         put?: never;
         /** Reads a source now. */
         post: operations["sync_source"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/start": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** What the pages begin with. They ask for it when they were opened by a link of another site, which brings no cookie, and after a sign-on. */
+        get: operations["start"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -2659,7 +2783,7 @@ export interface components {
             name: string;
             /** @description Networks such as `192.0.2.0/24`, and groups such as `@office`; empty: from nowhere. */
             networks?: string[];
-            /** @description `imap`, `pop3`, `smtp`, `ldap`, `dav`, `http`; empty: all. */
+            /** @description `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all. */
             services?: string[];
         };
         /** @description An access rule. */
@@ -2820,7 +2944,7 @@ export interface components {
         AppPasswordInput: {
             /** @description What to call it, such as the device. */
             name: string;
-            /** @description What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `http`; empty: all but `http`. */
+            /** @description What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all but `http`. */
             services?: string[];
         };
         /** @description An application password. What it is is shown when it is made, and never again. */
@@ -2846,8 +2970,101 @@ export interface components {
             last_used?: number | null;
             /** @description What it is called. */
             name: string;
-            /** @description What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `http`; empty: all but `http`. */
+            /** @description What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all but `http`. */
             services: string[];
+        };
+        /** @description What is set for a domain, or for all. What a domain leaves out is taken from what is set for all. */
+        AppearanceForm: {
+            /**
+             * @description The main colour, `#rrggbb`; white text on it must be legible (4.5:1).
+             * @default null
+             */
+            colour: string | null;
+            /**
+             * @description Whether mail is shown in conversations to those who have not chosen.
+             * @default null
+             */
+            conversations: boolean | null;
+            /**
+             * @description Whether their rules may pass mail on to other servers.
+             * @default null
+             */
+            forward_outside: boolean | null;
+            /**
+             * @description Host names whose sign-on page is this domain's. Only full administrators change them.
+             * @default []
+             */
+            hosts: string[];
+            /**
+             * Format: int64
+             * @description Longest time without a key or a click, if that is shorter than `http.idle_seconds`.
+             * @default null
+             */
+            idle_seconds: number | null;
+            /**
+             * @description Language of those whose browser asks for none that there is, such as `de`.
+             * @default null
+             */
+            language: string | null;
+            /**
+             * @description Up to 8 links on the sign-on page and in the menu.
+             * @default null
+             */
+            links: components["schemas"]["AppearanceLink"][] | null;
+            /**
+             * @description Where the logo is fetched. It is set by an operation of its own.
+             * @default null
+             */
+            logo: string | null;
+            /**
+             * Format: int64
+             * @description Largest file that is attached on the pages.
+             * @default null
+             */
+            max_attachment_bytes: number | null;
+            /**
+             * @description Stands where the product's name would.
+             * @default null
+             */
+            name: string | null;
+            /**
+             * @description A line on the sign-on page.
+             * @default null
+             */
+            notice: string | null;
+            /**
+             * @description Whether browsers may keep mail.
+             * @default null
+             */
+            offline: boolean | null;
+            /**
+             * @description Whether they may see pictures that mail names at other servers.
+             * @default null
+             */
+            remote_pictures: boolean | null;
+            /**
+             * @description Whether users' mail rules are taken and run. Out-of-office replies always are.
+             * @default null
+             */
+            rules: boolean | null;
+            /**
+             * Format: int64
+             * @description Longest session, if that is shorter than `http.session_seconds`.
+             * @default null
+             */
+            session_seconds: number | null;
+            /**
+             * @description Signature of those who have none.
+             * @default null
+             */
+            signature: string | null;
+        };
+        /** @description A link to the help desk, the imprint and the like. */
+        AppearanceLink: {
+            /** @description What is shown. */
+            label: string;
+            /** @description Where it leads: `https://`, `http://`, `mailto:` or `tel:`. */
+            url: string;
         };
         /** @description A line of the audit log. */
         AuditLine: {
@@ -4651,7 +4868,7 @@ export interface components {
              * @description Password of the account.
              */
             password: string;
-            /** @description What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `http`; empty: all but `http`. */
+            /** @description What it is for: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`; empty: all but `http`. */
             services?: string[];
         };
         /** @description A certificate of one's own. Deliberately without Debug. */
@@ -5333,6 +5550,11 @@ export interface components {
              * @description Password.
              */
             password: string;
+            /**
+             * @description Whether others use this computer: then the session ends with the browser, and after a quarter of an hour without a key or a
+             *     click. With `false` it outlasts the browser; without a word it ends with it.
+             */
+            public?: boolean | null;
         };
         /** @description How a user's mail is sorted. */
         SortingView: {
@@ -5507,6 +5729,18 @@ export interface components {
             tls: components["schemas"]["TlsName"];
             /** @description LDAP filter that users must match; empty: all. */
             user_filter: string;
+        };
+        /** @description What the pages begin with. */
+        Start: {
+            /** @description Look and rights, of the user's domain or else of the host name. Strangers get what the sign-on page shows. */
+            appearance: unknown;
+            /** @description What the user has chosen on the pages for mail. */
+            preferences: unknown;
+            /** @description Version of the program; empty for strangers. */
+            release: string;
+            session?: components["schemas"]["WhoAmI"] | null;
+            /** @description Whether a sign-on by what the computer knows of its user can work here. */
+            tickets: boolean;
         };
         /** @description The state of the node. */
         Status: {
@@ -5977,7 +6211,7 @@ export interface components {
             has_password: boolean;
             /** @description Whether there is a photo; only when one user is asked for. */
             has_photo?: boolean | null;
-            /** @description To what: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `http`. */
+            /** @description To what: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`. */
             last_service?: string | null;
             /**
              * Format: int64
@@ -6069,6 +6303,11 @@ export interface components {
              * @description The account; missing for the command line of this machine.
              */
             id?: string | null;
+            /**
+             * Format: int64
+             * @description Seconds without a key or a click after which the session ends, if it does.
+             */
+            idle_seconds?: number | null;
             /** @description Whether the password lives here and can be changed here. */
             local_password: boolean;
             /** @description Its address. */
@@ -6077,6 +6316,8 @@ export interface components {
             mechanism: string;
             /** @description Login name. */
             name: string;
+            /** @description Whether others use this computer: nothing is kept in its browser. */
+            public: boolean;
             /** @description What may be administered. */
             rights: components["schemas"]["RightsName"];
             /** @description Version of the program. */
@@ -6232,6 +6473,10 @@ export interface operations {
                 offset?: number;
                 /** @description At most so many, up to 1,000. */
                 limit?: number;
+                /** @description What the whole list is sorted by; login names if missing. */
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
+                /** @description From the end, with `sort`. */
+                descending?: boolean;
             };
             header?: never;
             path?: never;
@@ -6371,6 +6616,98 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_appearance: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppearanceForm"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_appearance: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AppearanceForm"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppearanceForm"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_logo: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/octet-stream": number[];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppearanceForm"];
+                };
             };
             /** @description Not done; the problem says why and what to do. */
             default: {
@@ -6846,6 +7183,10 @@ export interface operations {
                 offset?: number;
                 /** @description At most so many, up to 1,000. */
                 limit?: number;
+                /** @description What the whole list is sorted by; login names if missing. */
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
+                /** @description From the end, with `sort`. */
+                descending?: boolean;
             };
             header?: never;
             path?: never;
@@ -7438,6 +7779,104 @@ export interface operations {
             };
         };
     };
+    get_domain_appearance: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppearanceForm"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_domain_appearance: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AppearanceForm"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppearanceForm"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_domain_logo: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/octet-stream": number[];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AppearanceForm"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_elsewhere: {
         parameters: {
             query?: never;
@@ -7892,6 +8331,10 @@ export interface operations {
                 offset?: number;
                 /** @description At most so many, up to 1,000. */
                 limit?: number;
+                /** @description What the whole list is sorted by; login names if missing. */
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
+                /** @description From the end, with `sort`. */
+                descending?: boolean;
             };
             header?: never;
             path?: never;
@@ -8124,6 +8567,36 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["KeytabView"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_logo: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "image/*": number[];
                 };
             };
             /** @description Not done; the problem says why and what to do. */
@@ -8980,6 +9453,10 @@ export interface operations {
                 offset?: number;
                 /** @description At most so many, up to 1,000. */
                 limit?: number;
+                /** @description What the whole list is sorted by; login names if missing. */
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
+                /** @description From the end, with `sort`. */
+                descending?: boolean;
             };
             header?: never;
             path?: never;
@@ -9355,6 +9832,33 @@ export interface operations {
         requestBody?: never;
         responses: {
             /** @description Signed off */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    activity: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Noted */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -10508,6 +11012,10 @@ export interface operations {
                 offset?: number;
                 /** @description At most so many, up to 1,000. */
                 limit?: number;
+                /** @description What the whole list is sorted by; login names if missing. */
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
+                /** @description From the end, with `sort`. */
+                descending?: boolean;
             };
             header?: never;
             path?: never;
@@ -10964,6 +11472,34 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["SourceReport"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    start: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Start"];
                 };
             };
             /** @description Not done; the problem says why and what to do. */
@@ -11559,6 +12095,10 @@ export interface operations {
                 offset?: number;
                 /** @description At most so many, up to 1,000. */
                 limit?: number;
+                /** @description What the whole list is sorted by; login names if missing. */
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place";
+                /** @description From the end, with `sort`. */
+                descending?: boolean;
                 /** @description Only users who have not signed on for so many days, and are there as long. */
                 idle_days?: number;
             };

@@ -2,7 +2,7 @@ import { Button, CloseButton, FileButton, Grid, Group, Input, NativeSelect, Pape
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
-import { api, request, type Schemas } from "../../../shared/api/client";
+import { request, type Schemas } from "../../../shared/api/client";
 import { lines } from "../../../shared/format";
 import { LANGUAGES } from "../../../shared/language";
 import { fieldError, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
@@ -12,7 +12,7 @@ import { useDomains } from "../../parts/accounts";
 import { amount, AmountInput, BYTES, SECONDS } from "../../settings/amount";
 import { Preview, USUAL } from "./preview";
 
-type Look = Schemas["AppearanceForm"];
+type Look = Partial<Schemas["AppearanceForm"]>;
 
 const MAX_LINKS = 8;
 
@@ -126,7 +126,7 @@ function Form({ domain, saved, general }: { domain: string; saved: Look; general
                   data={[{ value: "", label: domain ? "As for all domains" : "As usual: English" }, ...LANGUAGES.map((value) => ({ value, label: names.of(value) ?? value }))]} />
                 <NativeSelect label="Mail in conversations" {...answer("conversations")} />
               </SimpleGrid>
-              <Textarea label="Signature" description="SIGNATURE_HELP" autosize minRows={3} {...text("signature")} />
+              <Textarea label="Signature" description="With {name}, {title}, {department}, {company}, {phone} and {mail} from the directory. A line whose fields are all empty is left out." autosize minRows={3} {...text("signature")} />
             </Part>
             {(domain || saved.session_seconds || saved.idle_seconds) && (
               <Part title="Shorter sessions">

@@ -2,7 +2,7 @@ import { Box, Group, Paper, Stack, Text, Title } from "@mantine/core";
 
 import type { Schemas } from "../../../shared/api/client";
 
-type Look = Schemas["AppearanceForm"];
+type Look = Partial<Schemas["AppearanceForm"]>;
 
 /** The main colour of those who set none. */
 export const USUAL = "#2c669a";

@@ -1,0 +1,123 @@
+// The areas of the administration: settings where they are needed, sorted lists, the appearance of a domain, and the idle time.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+
+import { assertAccessible, assertFits, DESK, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+
+const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
+const LOGO = `<svg xmlns="http://www.w3.org/2000/svg" width="40" height="40"><script>document.documentElement.remove()</script>
+  <rect width="40" height="40" rx="8" fill="#0b6b3a"/><path d="M10 28 20 10l10 18z" fill="#fff"/></svg>`;
+
+let browser, tab, page;
+before(async () => {
+  browser = await launch();
+  tab = await open(browser, URL);
+  page = tab.page;
+  await signOn(page, URL, "admin", need("POSTHOUSE_PASSWORD"));
+  await page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+});
+after(async () => {
+  try { await finish(tab); } finally { await browser?.close(); }
+});
+
+async function api(method, path, data) {
+  const answer = await tab.context.request[method](`${URL}/api/v1/${path}`, { data, headers: { "x-posthouse-request": "1" } });
+  assert.ok(answer.ok(), await answer.text());
+  return answer.json();
+}
+
+const column = (at) => page.locator(`tbody td:nth-child(${at})`).allInnerTexts();
+
+test("an old address leads on, and every setting has a page where it is needed", async () => {
+  await page.goto(`${URL}/settings?from=bookmark`);
+  await page.getByRole("table", { name: "Settings" }).waitFor();
+  assert.equal(page.url(), `${URL}/admin/settings?from=bookmark`);
+  const [labels, homes, names] = [await column(1), await column(3), await column(4)];
+  assert.equal(names.length, (await api("get", "settings")).length);
+  assert.deepEqual(names.filter((name, at) => !homes[at].includes("›") || labels[at] === name), [], "give them a home in settings/homes.ts");
+  await page.getByRole("button", { name: "Name", exact: true }).click();
+  await page.locator('th[aria-sort="ascending"]').waitFor();
+  assert.equal((await column(4))[0], "attachments.check_sent");
+});
+
+test("sizes and times are shown and typed in units", async () => {
+  await go(page, "Limits");
+  await page.getByText("30 minutes", { exact: true }).waitFor();
+  await assertAccessible(page);
+  await shot(page, "limits");
+  await page.getByRole("button", { name: "Largest message" }).click();
+  const dialog = page.getByRole("dialog");
+  assert.equal(await dialog.getByRole("textbox").inputValue(), "50");
+  await dialog.getByRole("combobox").selectOption("GB");
+  await dialog.getByRole("button", { name: "Save" }).click();
+  await dialog.getByText("It must be from 64 KB to 256 MB.").waitFor();
+  await dialog.getByRole("textbox").fill("0.125");
+  await dialog.getByRole("button", { name: "Save" }).click();
+  await page.getByText("128 MB (changed)").waitFor();
+  assert.equal((await api("get", "settings")).find((one) => one.name === "smtp.max_message_bytes").value, 128 << 20);
+  await api("put", "settings/smtp.max_message_bytes", { value: null });
+});
+
+test("a list of several pages is sorted as a whole, by the keyboard", async () => {
+  for (let number = 10; number < 62; number += 1) await api("post", "contacts", { name: `c${number}`, display_name: `Contact ${99 - number}` });
+  await go(page, "Contacts");
+  await page.getByRole("button", { name: "Name", exact: true }).focus();
+  for (const first of ["Contact 38", "Contact 89"]) {
+    await page.keyboard.press("Enter");
+    await page.locator("tbody tr:first-child", { hasText: first }).waitFor();
+  }
+  await page.setViewportSize(PHONE);
+  await page.getByLabel("Order of: Contacts").selectOption("By name");
+  await page.getByRole("list", { name: "Contacts" }).locator("> :first-child", { hasText: "Contact 38" }).waitFor();
+  await assertFits(page);
+  await page.setViewportSize(DESK);
+});
+
+test("a domain gets its look, and the webmail begins with it", async () => {
+  await go(page, "Appearance");
+  await page.getByLabel("For", { exact: true }).selectOption({ index: 1 });
+  await page.getByLabel("Host names").waitFor();
+  await page.getByLabel("Name", { exact: true }).fill("Example Mail");
+  await page.getByLabel("Colour").fill("#ffcc00");
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByRole("alert").filter({ hasText: "4.5:1 is needed" }).first().waitFor();
+  await page.getByLabel("Colour").fill("#0b6b3a");
+  await page.getByLabel("Logo", { exact: true }).setInputFiles({ name: "logo.svg", mimeType: "image/svg+xml", buffer: Buffer.from(LOGO) });
+  await page.getByRole("button", { name: "Add a link" }).click();
+  await page.getByLabel("Label of link 1").fill("Help desk");
+  await page.getByLabel("Address of link 1").fill("tel:+49301234");
+  await page.getByLabel("Let rules pass mail on").selectOption("No");
+  await page.getByLabel("Attach files up to", { exact: true }).fill("20");
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByText("Saved.").waitFor();
+  const preview = page.getByRole("region", { name: "Preview" });
+  await preview.getByText("Example Mail").waitFor();
+  assert.equal(await preview.getByAltText("The logo").evaluate((image) => image.decode().then(() => image.naturalWidth)), 40);
+  await assertAccessible(page);
+  await page.evaluate(() => scrollTo(0, 0));
+  await shot(page, "webmail-appearance");
+  await page.setViewportSize(PHONE);
+  await assertFits(page);
+  await page.setViewportSize(DESK);
+
+  const link = await page.getByRole("link", { name: "Open your mail" }).evaluate((one) => one.href);
+  const html = await (await tab.context.request.get(link)).text();
+  const written = await page.evaluate((html) => new DOMParser().parseFromString(html, "text/html").querySelector('meta[name="posthouse"]').content, html);
+  const { name, colour, links, allow, maxAttachmentBytes } = JSON.parse(written).appearance;
+  assert.deepEqual([name, colour, links, allow.forwardOutside, maxAttachmentBytes], ["Example Mail", "#0b6b3a", [{ label: "Help desk", url: "tel:+49301234" }], false, 20 << 20]);
+});
+
+test("keys keep a session alive, and a page that is left alone notices its end", async () => {
+  await api("put", "settings/http.idle_seconds", { value: 3600 });
+  await page.clock.install();
+  await page.goto(`${URL}/admin/sessions`);
+  await page.getByText("1 hour (changed)").waitFor();
+  await loaded(page);
+  const told = page.waitForResponse("**/session/activity");
+  await page.keyboard.press("Tab");
+  assert.equal((await told).status(), 204);
+  await api("put", "settings/http.idle_seconds", { value: null });
+  await tab.context.clearCookies();
+  await page.clock.fastForward("01:10:00");
+  await page.getByRole("heading", { name: "Sign on" }).waitFor();
+});
