@@ -6,9 +6,11 @@ import { RouterProvider } from "@tanstack/react-router";
 import { lazy, StrictMode, Suspense } from "react";
 import { createRoot } from "react-dom/client";
 
+import { useActivity } from "../shared/activity";
 import { appearance, contrast, nonce, themeOf } from "../shared/appearance";
 import { chooseLanguage } from "../shared/language";
 import { completeStart, start } from "../shared/start";
+import { signs } from "./jmap/client";
 import { preferences, usePreferences } from "./preferences";
 import { queries } from "./queries";
 import { router } from "./routes";
@@ -18,6 +20,7 @@ const SignOn = lazy(() => import("./sign-on"));
 
 function Program({ theme }: { theme: ReturnType<typeof themeOf> }) {
   const { scheme } = usePreferences();
+  useActivity(start.session?.idle_seconds, () => signs.dispatchEvent(new CustomEvent("signed-off")));
   return (
     <DirectionProvider>
       <MantineProvider theme={theme} cssVariablesResolver={contrast} getStyleNonce={() => nonce}

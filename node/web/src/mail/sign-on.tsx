@@ -24,7 +24,7 @@ export default function SignOn({ again, done }: { again?: boolean; done?: () => 
   if (trying) return again ? null : <Center mih="100vh" role="status" aria-label={t("Signing on")}><Loader /></Center>;
   if (!again) return <First><SignOnForm tickets={tickets} asksWhere done={signedOn} /></First>;
   return (
-    <Modal opened centered zIndex={1000} title={t("Sign on again")} onClose={() => undefined} withCloseButton={false}>
+    <Modal opened centered zIndex={1000} title={t("Sign on again")} onClose={() => undefined} withCloseButton={false} overlayProps={{ blur: 16 }}>
       <Stack>
         <Text size="sm">{t("Your sign-on has ended. What you were writing is still here.")}</Text>
         <SignOnForm tickets={tickets} name={start.session?.mail || start.session?.name} done={signedOn} />

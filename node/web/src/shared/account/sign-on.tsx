@@ -7,12 +7,13 @@ import { t } from "../language";
 import { fieldError, ProblemAlert } from "../parts/feedback";
 import { NewPasswordFields, noNewPassword } from "../parts/new-password";
 import type { WhoAmI } from "../session";
+import { start } from "../start";
 import { byTicket } from "../ticket";
 
 /** Name and password with all that may follow, or the computer's ticket. */
 export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boolean; name?: string; asksWhere?: boolean }) {
   const [name, setName] = useState(props.name ?? "");
-  const [isPublic, setPublic] = useState(false);
+  const [isPublic, setPublic] = useState(start.session?.public ?? false);
   const [password, setPassword] = useState("");
   const [code, setCode] = useState("");
   const [asksForCode, setAsksForCode] = useState(false);
@@ -20,7 +21,7 @@ export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boo
   const [expired, setExpired] = useState<string | null>(null);
   const [renewed, setRenewed] = useState(noNewPassword);
   const form = useMutation({
-    mutationFn: () => api("post", "/session", { body: { name: name.trim(), password, code: code.trim(), ...(props.asksWhere && { public: isPublic }), new_password: expired === null ? "" : renewed.next } }),
+    mutationFn: () => api("post", "/session", { body: { name: name.trim(), password, code: code.trim(), ...((props.asksWhere || isPublic) && { public: isPublic }), new_password: expired === null ? "" : renewed.next } }),
     onSuccess: props.done,
     onError: (error) => {
       setCode("");

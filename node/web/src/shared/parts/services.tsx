@@ -14,10 +14,11 @@ export const PROGRAMS: ServiceName[] = [
   { value: "smtp", label: t("Sending|service") },
   { value: "ldap", label: t("Address book") },
   { value: "dav", label: t("Calendars and contacts") },
+  { value: "jmap", label: t("JMAP programs") },
 ];
 
-/** Where a program can name whose mailbox it wants. Calendar programs cannot. */
-export const FOR_OTHERS: ServiceName[] = PROGRAMS.filter((one) => one.value !== "dav");
+/** Where a program can name whose mailbox it wants. Those of calendars and JMAP cannot. */
+export const FOR_OTHERS: ServiceName[] = PROGRAMS.filter((one) => !["dav", "jmap"].includes(one.value));
 
 /** What an access rule can be about. */
 export const SERVICES: ServiceName[] = [...PROGRAMS, { value: "http", label: t("These pages") }];
