@@ -10,11 +10,12 @@ import { useActivity } from "../shared/activity";
 import { appearance, contrast, nonce, themeOf } from "../shared/appearance";
 import { chooseLanguage } from "../shared/language";
 import { completeStart, start } from "../shared/start";
+import { beginMail } from "./inbox/data/live";
 import { signs } from "./jmap/client";
 import { preferences, usePreferences } from "./preferences";
 import { queries } from "./queries";
 import { router } from "./routes";
-import { connect, followNews } from "./shell/connection";
+import { connect } from "./shell/connection";
 
 const SignOn = lazy(() => import("./sign-on"));
 
@@ -35,11 +36,13 @@ function Program({ theme }: { theme: ReturnType<typeof themeOf> }) {
 
 async function begin() {
   await completeStart();
-  if (start.session) connect();
+  if (start.session) {
+    connect();
+    void beginMail();
+  }
   await chooseLanguage([preferences().language, ...navigator.languages, appearance().language], preferences().formats);
   queries.setQueryData(["session"], start.session);
   createRoot(document.getElementById("root")!).render(<StrictMode><Program theme={themeOf()} /></StrictMode>);
-  if (start.session) followNews();
 }
 
 void begin();

@@ -1,3 +1,79 @@
+import "./mail.css";
+
+import { useMediaQuery } from "@mantine/hooks";
+import { lazy, Suspense, useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
+
+import { t } from "../../shared/language";
+import { compose } from "../compose/open";
+import { usePreferences } from "../preferences";
+import { focusContent } from "../shell/focus";
+import { Icon } from "../shell/icon";
+import { useKeys } from "../shell/keys";
+import { question } from "./asking";
+import { commandsOf, ONE_PANE } from "./commands";
+import { type Role, version } from "./data/account";
+import { Folders } from "./folders/tree";
+import { useChoice } from "./list/choice";
+import { List } from "./list/list";
+import { ListHead } from "./list/tools";
+import { listingAt } from "./listings";
+import { place } from "./place";
+import { Reading } from "./reading/pane";
+import { Chips, SearchBox } from "./search/box";
+import { folderName, roleName } from "./words";
+
+const Dialogs = lazy(() => import("./dialogs/dialogs"));
+
 export default function InboxPage() {
-  return null;
+  version.use();
+  const here = place.use();
+  const asked = question.use();
+  const { conversations } = usePreferences();
+  const isOnePane = useMediaQuery(ONE_PANE, false, { getInitialValueInEffect: false });
+  const [showsFolders, setShowsFolders] = useState(false);
+
+  const wanted = useMemo(() => listingAt(here), [here.accountId, here.folder, here.words, conversations]);
+  useEffect(() => void wanted.look(), [wanted]);
+  // while somebody types, the last results stay until the next are there
+  const shown = useRef(wanted);
+  if (wanted.source.folder || wanted.window || wanted.error || shown.current.source.folder) shown.current = wanted;
+  const listing = shown.current;
+  const { account } = listing;
+
+  const opened = here.emailId ? account.email(here.emailId) : undefined;
+  const openKey = opened && listing.keyOf(opened);
+  const choice = useChoice(listing, openKey);
+  const commands = commandsOf(here, listing, choice, opened);
+  useKeys({
+    j: () => commands.step(choice.index + 1), k: () => commands.step(choice.index - 1), o: () => commands.open(choice.index), u: commands.close,
+    x: commands.tick, e: commands.archive, "#": commands.remove, Delete: commands.remove, "!": commands.junk, v: commands.move, s: commands.star,
+    I: commands.read, U: commands.unread, r: commands.reply, a: commands.replyAll, f: commands.forward,
+    Escape: showsFolders ? () => setShowsFolders(false) : choice.count > 0 ? choice.clear : commands.close,
+  });
+
+  // the focus is never left on something that has gone
+  const isReading = !!here.emailId;
+  useLayoutEffect(() => {
+    const { activeElement } = document;
+    const isLost = activeElement === document.body || activeElement?.closest(".mail-reading") || !activeElement?.getClientRects().length;
+    if (isLost && !isReading && !showsFolders) focusContent();
+  }, [isReading, listing, showsFolders, choice.count === 0]);
+
+  const folder = account.folder(listing.source.folder);
+  const title = !listing.source.folder ? t("Search results") : folder ? folderName(folder) : (roleName(here.folder as Role) ?? t("Mail"));
+  return (
+    <div className="mail" data-reading={isReading || undefined} data-folders={showsFolders || undefined}>
+      <SearchBox account={account} here={here} />
+      <Folders here={here} isReady={!!listing.window || !!listing.error} isOver={showsFolders} onClose={() => setShowsFolders(false)} />
+      <section className="mail-list" aria-label={t("Messages")} inert={(isOnePane && isReading) || showsFolders}>
+        <ListHead listing={listing} title={title} choice={choice} commands={commands} showFolders={() => setShowsFolders(true)} />
+        {here.words !== undefined && <Chips here={here} />}
+        {listing.window?.isIncomplete && <p className="mail-hint" role="status">{t("Older mail is still being indexed. There may be more.")}</p>}
+        <List key={`${account.id} ${listing.source.key}`} listing={listing} label={title} choice={choice} commands={commands} openKey={openKey} />
+        <button type="button" className="mail-write mail-write-floating" onClick={() => compose({ kind: "new" })}><Icon name="drafts" />{t("New message")}</button>
+      </section>
+      <Reading listing={listing} here={here} opened={opened} choice={choice} commands={commands} />
+      <Suspense>{asked && <Dialogs key={asked.kind} question={asked} />}</Suspense>
+    </div>
+  );
 }

@@ -9,6 +9,7 @@ import { t } from "../../shared/language";
 import { ProblemAlert } from "../../shared/parts/feedback";
 import { call, calls, from, type Got, type Queried } from "../jmap/client";
 import { ownAccount } from "../jmap/session";
+import { useFocusBack } from "../shell/focus";
 
 export type Level = "busy" | "read" | "write" | "manage";
 /** What each principal may do. */
@@ -80,6 +81,7 @@ interface Props {
 
 /** Who else sees a folder of any kind. Each change is stored at once. */
 export default function SharingDialog({ name, accountId = ownAccount(), levels, shares: first, save, onClose }: Props) {
+  useFocusBack();
   const [stored, setStored] = useState(first);
   const [chosen, setChosen] = useState<Principal[]>([]);
   const [ids] = useState(Object.keys(first));

@@ -4,6 +4,7 @@ import { Kbd, Modal, SimpleGrid, Switch, Table } from "@mantine/core";
 
 import { t } from "../../shared/language";
 import { prefer, usePreferences } from "../preferences";
+import { useFocusBack } from "./focus";
 
 const groups = (): [string, [string, string][]][] => [
   [t("Moving about"), [
@@ -21,6 +22,7 @@ const groups = (): [string, [string, string][]][] => [
 
 export default function KeyList({ onClose }: { onClose: () => void }) {
   const { keys } = usePreferences();
+  useFocusBack();
   return (
     <Modal opened onClose={onClose} title={t("Keys")} size="lg" closeButtonProps={{ "aria-label": t("Close") }}>
       <Switch mb="md" label={t("Use keys of one letter")} checked={keys} onChange={(event) => void prefer({ keys: event.currentTarget.checked })} />

@@ -13,6 +13,7 @@ import { prefer, usePreferences } from "../preferences";
 import { queries } from "../queries";
 import { history, linkTo } from "./address";
 import { Avatar } from "./avatar";
+import { focusContent } from "./focus";
 import { Icon, type IconName } from "./icon";
 import { useKeys } from "./keys";
 import { Notices } from "./notices";
@@ -83,8 +84,6 @@ function Conditions() {
 
 const Announcement = () => <div className="unseen" aria-live="polite">{announcement.use()}</div>;
 
-const skip = () => (document.querySelector<HTMLElement>(".mail-rows") ?? document.querySelector("main"))?.focus();
-
 function signedOnAgain() {
   signedOff.set(false);
   void queries.invalidateQueries();
@@ -102,7 +101,7 @@ export function Shell() {
   return (
     <div className="shell">
       <header className="shell-head">
-        <button type="button" className="shell-skip" onClick={skip}>{t("Skip to the content")}</button>
+        <button type="button" className="shell-skip" onClick={focusContent}>{t("Skip to the content")}</button>
         <a className="shell-brand" {...linkTo("/")} aria-label={productName()}>
           <img src={appearance().logo || "/icon.svg"} alt="" /><span dir="auto">{productName()}</span>
         </a>

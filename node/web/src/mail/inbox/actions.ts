@@ -1,0 +1,148 @@
+// What can be done to messages. All of it shows at once, and all but deleting for good can be undone.
+import { plural, t } from "../../shared/language";
+import { call, type Got, type Queried, set, type SetAnswer, whole } from "../jmap/client";
+import { complain, notify } from "../notices";
+import { type Account, type Edit, type Email, type Folder, folderOf, PORTION, portions, type Role } from "./data/account";
+import { loadFolders } from "./data/headers";
+import { type Listing, NEWEST_FIRST } from "./data/listing";
+import { catchUp, change } from "./data/queue";
+import { folderName } from "./words";
+
+type Known = Pick<Email, "id" | "mailboxIds" | "keywords">;
+
+/** Some messages, or all of a list, which may be a million, but for some. */
+export type Target = { account: Account; emails: Email[] } | { account: Account; listing: Listing; except: Set<string> };
+
+type Back = [ids: string[], edit: Edit][];
+
+const ROLE_NAMES: Record<Role, string> = { inbox: "INBOX", drafts: "Drafts", sent: "Sent", archive: "Archive", junk: "Junk", trash: "Trash" };
+
+/** Those that the edit changes, and the edits that take it back. */
+function plan(emails: Known[], edit: Edit): [string[], Back] {
+  const isChanged = (email: Known) => ("keyword" in edit ? !!email.keywords[edit.keyword] !== edit.value : !("folder" in edit && email.mailboxIds[edit.folder]));
+  const touched = emails.filter(isChanged);
+  const ids = touched.map(({ id }) => id);
+  if ("keyword" in edit) return [ids, [[ids, { ...edit, value: !edit.value }]]];
+  const origins = "folder" in edit ? new Set(touched.flatMap((email) => Object.keys(email.mailboxIds))) : [];
+  return [ids, [...origins].map((folder) => [touched.filter((email) => email.mailboxIds[folder]).map(({ id }) => id), { folder }])];
+}
+
+/** Shows how far long work is, and lets it be stopped. */
+function progress() {
+  const state = { isStopped: false, show, end: () => {} };
+  function show(text: string) {
+    state.end();
+    state.end = notify({ text, seconds: Infinity, action: { label: t("Stop"), run: () => (state.isStopped = true) } });
+  }
+  return state;
+}
+
+/** The ids of a whole list are taken before anything is changed: mail that comes meanwhile is not among them. */
+async function allIds({ account, source }: Listing, work: ReturnType<typeof progress>): Promise<string[]> {
+  const ids: string[] = [];
+  while (!work.isStopped) {
+    work.show(plural(ids.length, "Collecting: {n} message", "Collecting: {n} messages"));
+    const start = ids.length > 0 ? { anchor: ids.at(-1), anchorOffset: 1 } : {};
+    const found = await call<Queried>("Email/query", { accountId: account.id, filter: source.filter(), sort: NEWEST_FIRST, limit: 5000, ...start });
+    if (found.ids.length === 0) return ids;
+    ids.push(...found.ids);
+  }
+  return [];
+}
+
+/** Hands the messages of a target to `step`, portion by portion, until that says no. */
+async function inTurn(target: Target, step: (emails: Known[]) => Promise<boolean>) {
+  const work = progress();
+  try {
+    const ids = "emails" in target ? target.emails.map(({ id }) => id) : (await allIds(target.listing, work)).filter((id) => !target.except.has(id));
+    for (const [at, some] of portions(ids).entries()) {
+      if (work.isStopped) break;
+      work.show(t("{done} of {all} done", { done: at * PORTION, all: ids.length }));
+      const { list } = await call<Got<Known>>("Email/get", { accountId: target.account.id, ids: some, properties: ["mailboxIds", "keywords"] });
+      if (!(await step(list))) break;
+    }
+  } catch (error) {
+    complain(error);
+  }
+  work.end();
+}
+
+/** `told` says what was done to so many messages; without it nothing is said. */
+async function apply(target: Target, edit: Edit, told?: (n: number) => string) {
+  const { account } = target;
+  const back: Back = [];
+  let count = 0;
+  const step = (emails: Known[]) => {
+    const [ids, inverse] = plan(emails, edit);
+    if (ids.length === 0) return Promise.resolve(true);
+    back.push(...inverse);
+    count += ids.length;
+    return change(account, ids, edit);
+  };
+  const sent = "emails" in target ? Promise.all(portions(target.emails).map(step)) : (await inTurn(target, step), undefined);
+  if (count === 0 || !told) return;
+  const undo = back.length > 0 ? () => back.forEach(([ids, edit]) => void change(account, ids, edit)) : undefined;
+  const withdraw = notify({ text: told(count), undo, seconds: sent ? undefined : 30 });
+  if ((await sent)?.every((isStored) => !isStored)) withdraw();
+}
+
+/** As by reading them. */
+export const noteRead = (account: Account, emails: Email[]) =>
+  apply({ account, emails: emails.filter((email) => account.folder(folderOf(email))?.myRights.maySetSeen) }, { keyword: "$seen", value: true });
+
+export const markRead = (target: Target, value: boolean) => apply(target, { keyword: "$seen", value }, (n) =>
+  (value ? plural(n, "{n} message marked as read", "{n} messages marked as read") : plural(n, "{n} message marked as unread", "{n} messages marked as unread")));
+
+export const star = (target: Target, value: boolean) => apply(target, { keyword: "$flagged", value }, (n) =>
+  (value ? plural(n, "{n} message starred", "{n} messages starred") : plural(n, "Star taken from {n} message", "Star taken from {n} messages")));
+
+/** A conversation has a star if any of its messages has; the newest one gets it. */
+export function toggleStar(account: Account, emails: Email[]) {
+  const has = emails.some((email) => email.keywords.$flagged);
+  return star({ account, emails: has ? emails : emails.slice(-1) }, !has);
+}
+
+export const destroy = (target: Target) => apply(target, { destroy: true }, (n) => plural(n, "{n} message deleted for good", "{n} messages deleted for good"));
+
+const movedTo = (folder: Folder) => (n: number) => plural(n, "{n} message moved to {folder}", "{n} messages moved to {folder}", { folder: folderName(folder) });
+
+/** Between accounts a message is copied and then removed, and has a new id afterwards. */
+async function carry(fromAccountId: string, accountId: string, moves: { id: string; folder: string }[]): Promise<SetAnswer> {
+  const create = Object.fromEntries(moves.map(({ id, folder }) => [id, { id, mailboxIds: { [folder]: true } }]));
+  return call<SetAnswer>("Email/copy", { fromAccountId, accountId, create, onSuccessDestroyOriginal: true });
+}
+
+async function moveAcross(target: Target, to: Account, folder: Folder) {
+  const back: { id: string; folder: string }[] = [];
+  const settle = () => Promise.all([target.account, to].map(catchUp));
+  await inTurn(target, async (emails) => {
+    const answer = await carry(target.account.id, to.id, emails.map(({ id }) => ({ id, folder: folder.id })));
+    for (const { id, mailboxIds } of emails) if (answer.created?.[id]) back.push({ id: answer.created[id].id, folder: Object.keys(mailboxIds)[0] });
+    return !!whole(answer);
+  });
+  void settle();
+  const undo = async () => {
+    for (const some of portions(back)) whole(await carry(to.id, target.account.id, some));
+    await settle();
+  };
+  if (back.length > 0) notify({ text: movedTo(folder)(back.length), undo });
+}
+
+export const move = (target: Target, folder: Folder, to = target.account) =>
+  (to === target.account ? apply(target, { folder: folder.id }, movedTo(folder)) : moveAcross(target, to, folder));
+
+/** To the folder with a role, which is made if there is none. */
+export async function file(target: Target, role: Role) {
+  const { account } = target;
+  try {
+    if (!account.folder(role)) {
+      await set("Mailbox", { accountId: account.id, create: { made: { name: ROLE_NAMES[role], role } } });
+      await loadFolders(account);
+    }
+    const folder = account.folder(role);
+    if (!folder) throw account.error;
+    await move(target, folder);
+  } catch (error) {
+    complain(error);
+  }
+}

@@ -1,0 +1,19 @@
+import { signal } from "../shell/signal";
+import type { Target } from "./actions";
+import type { Account, Email, Folder } from "./data/account";
+
+export type Question =
+  | { kind: "new folder"; account: Account; parent?: Folder }
+  | { kind: "rename" | "move folder" | "remove" | "empty" | "share"; account: Account; folder: Folder }
+  | { kind: "move"; target: Target; choose: (folder: Folder, account: Account) => void }
+  | { kind: "destroy"; run: () => void }
+  | { kind: "link"; href: string; host: string; text: string }
+  | { kind: "headers" | "source"; account: Account; email: Email }
+  | { kind: "search"; account: Account; words: string; search: (words: string) => void };
+
+/** The dialog that is open. Dialogs are loaded when the first one is. */
+export const question = signal<Question | undefined>(undefined);
+export const ask = question.set;
+
+/** What is being dragged to a folder. */
+export const dragged = signal<{ target: Target; drop: (folder: Folder, account: Account) => void } | undefined>(undefined);

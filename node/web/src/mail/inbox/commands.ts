@@ -1,0 +1,95 @@
+// What keys, buttons and menus do, to the ticked rows, or else the open conversation, or else the row of the cursor.
+import { compose } from "../compose/open";
+import { complain } from "../notices";
+import { destroy, file, markRead, move, star, type Target, toggleStar } from "./actions";
+import { ask } from "./asking";
+import { type Account, type Email, type Folder, folderOf, isUnread, type Rights } from "./data/account";
+import type { Listing } from "./data/listing";
+import type { Choice } from "./list/choice";
+import { go, type Place } from "./place";
+import { shownOf } from "./reading/shown";
+
+export const ONE_PANE = "(width < 720px)";
+
+export type Commands = ReturnType<typeof commandsOf>;
+
+export function commandsOf(place: Place, listing: Listing, choice: Choice, opened: Email | undefined) {
+  const { account } = listing;
+  // a conversation that a link has opened may be far down the list, or not in it
+  const current = opened ? (listing.rowOf(opened.id)?.emails ?? [opened]) : (listing.at(choice.index)?.emails ?? []);
+  const target: Target | undefined = choice.target() ?? (current.length > 0 ? { account, emails: current } : undefined);
+  const emails = target && "emails" in target ? target.emails : undefined;
+  const folders = [...new Set(emails?.map(folderOf) ?? [listing.source.folder])].flatMap((name) => account.folder(name) ?? []);
+  const may = (right: keyof Rights) => !!target && folders.every((folder) => folder.myRights[right]);
+  const isIn = (role: string) => folders.length > 0 && folders.every((folder) => folder.role === role);
+  const mayFile = (role: string) => may("mayRemoveItems") && !isIn(role) && (account.folder(role)?.myRights.mayAddItems ?? !place.accountId);
+
+  const close = () => {
+    if (!place.emailId) return;
+    choice.moveTo(choice.index);
+    go({ ...place, emailId: undefined });
+  };
+
+  /** When the open conversation leaves the list, the next one is shown. */
+  function leaving(what: Target, run: () => unknown) {
+    const isOpenGoing = opened && ("emails" in what ? what.emails.some(({ id }) => current.some((one) => one.id === id)) : true);
+    const stays = ({ emails }: { emails: Email[] }) => "emails" in what && emails.length > 0 && !what.emails.some(({ id }) => id === emails[0].id);
+    const at = choice.index - listing.position;
+    const next = listing.rows.slice(at + 1).find(stays) ?? listing.rows.slice(0, Math.max(0, at)).reverse().find(stays);
+    choice.clear();
+    choice.moveTo(choice.index);
+    run();
+    if (isOpenGoing) go({ ...place, emailId: matchMedia(ONE_PANE).matches ? undefined : next?.id }, true);
+  }
+
+  const filing = (role: "archive" | "junk" | "trash" | "inbox") => (mayFile(role) ? () => leaving(target!, () => file(target!, role)) : undefined);
+  const moveTo = (what: Target, folder: Folder, to: Account) => {
+    if (to !== account || folder.id !== account.folder(listing.source.folder)?.id) leaving(what, () => move(what, folder, to));
+  };
+  const forGood = may("mayRemoveItems") ? () => ask({ kind: "destroy", run: () => leaving(target!, () => destroy(target!)) }) : undefined;
+  const marking = (value: boolean) => (!may("maySetSeen") ? undefined : () => {
+    // it would be read again at once
+    if (!value && choice.count === 0) close();
+    void markRead(value || choice.count > 0 || !emails ? target! : { account, emails: emails.slice(-1) }, value);
+  });
+  const answering = (kind: "reply" | "all" | "forward") => () => {
+    const about = opened ?? current.at(-1);
+    const last = about && (listing.source.collapse ? shownOf(account, about) : [about]).filter(({ keywords }) => !keywords.$draft).at(-1);
+    if (last) compose({ kind, accountId: account.id, emailId: last.id });
+  };
+  const show = (index: number, replace: boolean) => {
+    const row = listing.at(index);
+    choice.moveTo(index);
+    if (row) go({ ...place, emailId: row.id }, replace);
+  };
+
+  return {
+    close, moveTo,
+    isJunk: isIn("junk"),
+    hasUnread: emails?.some(isUnread) ?? true,
+    open(index: number) {
+      const email = listing.at(index)?.email;
+      if (!email?.keywords.$draft || account.folder(folderOf(email))?.role !== "drafts") return show(index, !!place.emailId);
+      choice.moveTo(index);
+      compose({ kind: "draft", accountId: account.id, emailId: email.id });
+    },
+    /** Moves the cursor. An open conversation follows it, or with `reading` off is closed. */
+    step(index: number, reading = true) {
+      if (place.emailId && reading) return void (index >= 0 && index < listing.total && show(index, true));
+      if (place.emailId) go({ ...place, emailId: undefined }, true);
+      choice.moveTo(index);
+    },
+    tick: () => choice.toggle(choice.index).catch(complain),
+    archive: filing("archive"),
+    junk: filing(isIn("junk") ? "inbox" : "junk"),
+    remove: filing("trash") ?? forGood,
+    move: may("mayRemoveItems") ? () => ask({ kind: "move", target: target!, choose: (folder, to) => moveTo(target!, folder, to) }) : undefined,
+    read: marking(true),
+    unread: marking(false),
+    star: !may("maySetKeywords") ? undefined
+      : () => (choice.count > 0 ? star(target!, !emails?.every(({ keywords }) => keywords.$flagged)) : toggleStar(account, current)),
+    reply: answering("reply"),
+    replyAll: answering("all"),
+    forward: answering("forward"),
+  };
+}

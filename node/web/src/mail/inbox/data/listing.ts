@@ -1,0 +1,190 @@
+// A list of any length: of its ids only a window around what is seen is in the browser.
+import { Problem } from "../../../shared/api/client";
+import { type Call, from, type Got, isPassing, type Queried, settled } from "../../jmap/client";
+import { type Account, changed, type Email, type Folder, folderOf, PORTION, tick, version } from "./account";
+import { BLOCK, folderCall, headerCalls, kept, needHeaders, takeHeaders } from "./headers";
+
+export interface Window { position: number; ids: string[]; total: number; asked: number; isIncomplete?: boolean }
+
+export interface Row {
+  /** Stays when messages of its conversation come and go. */
+  key: string;
+  id: string;
+  /** The newest of `emails`; missing until its header has come. */
+  email?: Email;
+  /** What is done to the row is done to these: of a conversation only what is in the folder. */
+  emails: Email[];
+}
+
+export interface Source {
+  /** Names the list within its account. */
+  key: string;
+  filter: () => Record<string, unknown>;
+  /** Whether what is in this folder can be in the list. */
+  holds: (folder: string) => boolean;
+  /** Id or role of the folder; a search has none. */
+  folder?: string;
+  /** One row for each conversation. */
+  collapse: boolean;
+  /** The filter cannot be made before the folders are known. */
+  needsFolders?: boolean;
+}
+
+export const NEWEST_FIRST = [{ property: "receivedAt", isAscending: false }];
+/** Rows beyond those in sight whose headers are asked for. */
+const AHEAD = 15;
+
+export class Listing {
+  window?: Window;
+  error?: unknown;
+  /** Something has changed since the window was asked for. */
+  private isStale = true;
+  private isBusy = false;
+  private sight = { first: 0, last: 20 };
+  private made?: { version: number; rows: Row[] };
+
+  constructor(readonly account: Account, readonly source: Source) {}
+
+  get position() {
+    return this.window?.position ?? 0;
+  }
+
+  get total() {
+    return this.window ? Math.max(0, this.window.total - this.window.ids.length + this.rows.length) : 0;
+  }
+
+  /** The rows from [position] on, as they are with the changes that the node does not have yet. */
+  get rows(): Row[] {
+    if (this.made?.version !== version.get()) this.made = { version: version.get(), rows: this.makeRows() };
+    return this.made.rows;
+  }
+
+  at = (index: number): Row | undefined => this.rows[index - this.position];
+
+  indexOf(key: string | undefined): number | undefined {
+    const at = this.rows.findIndex((row) => row.key === key || row.id === key);
+    return at < 0 ? undefined : at + this.position;
+  }
+
+  keyOf = (email: Email) => (this.source.collapse ? `thread ${email.threadId}` : email.id);
+
+  /** `undefined` if nothing of it is in the list any more. */
+  rowOf(id: string): Row | undefined {
+    const known = this.account.email(id);
+    if (!known) return { key: id, id, emails: [] };
+    const emails = (this.source.collapse ? this.account.around(known) : [known]).filter((email) => {
+      const folder = folderOf(email);
+      return folder && this.source.holds(folder);
+    });
+    const email = emails.at(-1);
+    return email && { key: this.keyOf(email), id: email.id, email, emails };
+  }
+
+  private makeRows(): Row[] {
+    if (!this.window) return [];
+    const { ids, asked, position, total } = this.window;
+    const rows = [...new Map(ids.flatMap((id) => this.rowOf(id) ?? []).map((row) => [row.key, row])).values()];
+    // what is moved here, mostly by undo, takes its place before the node says so
+    const arrived = this.source.folder ? this.account.movedSince(asked) : [];
+    for (const row of arrived.flatMap(({ id }) => this.rowOf(id) ?? [])) {
+      if (rows.some(({ key, id }) => key === row.key || id === row.id)) continue;
+      const at = rows.findIndex(({ email }) => email && email.receivedAt <= row.email!.receivedAt);
+      if (at > 0 || (at === 0 && position === 0)) rows.splice(at, 0, row);
+      else if (at < 0 && position + ids.length >= total && rows.every(({ email }) => email)) rows.push(row);
+    }
+    return rows;
+  }
+
+  /** It is asked for again when it is next looked at. */
+  outdate() {
+    this.isStale = true;
+  }
+
+  /** Brings what these rows need. One request at a time: what is scrolled past meanwhile is never asked for. */
+  async look(sight = this.sight) {
+    this.sight = sight;
+    if (this.isBusy) return;
+    this.isBusy = true;
+    try {
+      for (let asked; asked !== this.sight || this.isStale; ) {
+        asked = this.sight;
+        await this.fill();
+      }
+    } catch (error) {
+      this.isStale = true;
+      this.error = error;
+      if (isPassing(error) && !this.window) await this.restore();
+      changed();
+    } finally {
+      this.isBusy = false;
+    }
+  }
+
+  private async restore() {
+    if (!this.account.folders) await kept.folders(this.account).catch(() => undefined);
+    this.window = await kept.list(this.account, this.source.key).catch(() => undefined);
+  }
+
+  private async fill() {
+    const first = Math.max(0, this.sight.first - AHEAD);
+    const last = this.sight.last + AHEAD;
+    const isCovered = this.window && first >= this.position && Math.min(last, this.total - 1) < this.position + this.rows.length;
+    if (this.isStale || !isCovered) await this.ask(first, last, !this.window || first > this.position + this.rows.length || last < this.position);
+    const near = (from: number, to: number) => this.rows.slice(Math.max(0, from - this.position), Math.max(0, to + 1 - this.position)).map(({ id }) => id);
+    if (near(first, last).every((id) => this.account.isWhole(id))) return;
+    await needHeaders(this.account, near(first - AHEAD, last + AHEAD));
+  }
+
+  /** One request for the ids, and after a jump for the headers too; the first one also brings the folders. */
+  private async ask(first: number, last: number, withHeaders: boolean) {
+    const { account, source } = this;
+    if (source.needsFolders && !account.folders) this.takeFolders((await settled([folderCall(account.id)]))[0], tick());
+    const limit = withHeaders ? Math.max(BLOCK, last - first + 1) : PORTION;
+    const position = withHeaders ? first : Math.max(0, Math.floor((first + last - PORTION) / 2));
+    const query = { accountId: account.id, filter: source.filter(), sort: NEWEST_FIRST, collapseThreads: source.collapse, position, limit, calculateTotal: true };
+    const needsFolders = !account.folders;
+    const calls: Call[] = [["Email/query", query]];
+    if (withHeaders) calls.push(...headerCalls(account.id, 1, { "#ids": from(0, "Email/query", "/ids") }));
+    if (needsFolders) calls.push(folderCall(account.id));
+    this.isStale = false;
+    const asked = tick();
+    const answers = await settled(calls);
+    if (needsFolders) this.takeFolders(answers.at(-1), asked);
+    if (answers[0] instanceof Problem) throw answers[0];
+    if (withHeaders) await takeHeaders(account, answers.slice(1), asked);
+    const { ids, total = 0, isIncomplete } = answers[0] as Queried & { isIncomplete?: boolean };
+    this.window = { position: Math.min(position, total), ids, total, asked, isIncomplete };
+    this.error = undefined;
+    changed();
+  }
+
+  private takeFolders(answer: unknown, asked: number) {
+    if (answer instanceof Problem) throw answer;
+    this.account.takeFolders((answer as Got<Folder>).list, asked);
+  }
+}
+
+/** So many lists are remembered. */
+const MOST = 12;
+export const listings = new Map<string, Listing>();
+
+export function listingOf(account: Account, source: Source): Listing {
+  const key = `${account.id} ${source.key}`;
+  const listing = listings.get(key) ?? new Listing(account, source);
+  listings.delete(key);
+  listings.set(key, listing);
+  if (listings.size > MOST) listings.delete(listings.keys().next().value!);
+  return listing;
+}
+
+/** `folder` is an id or a role: the inbox is asked for before its id is known. */
+export function folderListing(account: Account, folder: string, collapse: boolean): Listing {
+  const name = account.folder(folder)?.role ?? folder;
+  const filter = () => {
+    const id = account.folder(name)?.id;
+    return id || /^f\d/.test(name) ? { inMailbox: id ?? name } : { inMailboxRole: name };
+  };
+  let known: string | undefined;
+  const holds = (id: string) => id === (known ??= account.folder(name)?.id);
+  return listingOf(account, { key: `${name} ${collapse}`, folder: name, collapse, filter, holds });
+}

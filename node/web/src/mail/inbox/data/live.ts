@@ -1,0 +1,43 @@
+// Keeps mail up to date in whatever area one is.
+import { plural, t } from "../../../shared/language";
+import { onNews } from "../../jmap/news";
+import { followNews } from "../../shell/connection";
+import { beforeSignOff } from "../../shell/sign-off";
+import { announcement, reachable, signedOff, unread } from "../../shell/state";
+import { listingAt } from "../listings";
+import { isMail, place } from "../place";
+import { nameOf, subjectOf } from "../words";
+import { accountOf, accounts, folderOf, isUnread, version } from "./account";
+import { loadFolders } from "./headers";
+import { listings } from "./listing";
+import { arrived, catchUp, work } from "./queue";
+
+function announce() {
+  const { account, emails } = arrived.get()!;
+  const news = emails.filter((email) => account === accountOf() && isUnread(email) && folderOf(email) === account.folder("inbox")?.id);
+  if (news.length === 0) return;
+  const text = news.length === 1
+    ? t("New message from {name}: {subject}", { name: nameOf(news[0].from?.[0]), subject: subjectOf(news[0]) })
+    : plural(news.length, "{n} new message", "{n} new messages");
+  announcement.set(text);
+  // the same words are said again only after others
+  setTimeout(() => announcement.get() === text && announcement.set(""), 10_000);
+}
+
+function catchUpAll() {
+  listings.forEach((listing) => listing.source.folder && listing.outdate());
+  accounts.forEach((account) => void catchUp(account));
+}
+
+/** Asks for the first screen, and for all else when that has come. */
+export async function beginMail() {
+  version.subscribe(() => unread.set(accountOf().folder("inbox")?.unreadEmails ?? 0));
+  arrived.subscribe(announce);
+  beforeSignOff.add(work);
+  await (isMail(location.pathname) ? listingAt(place.get()).look() : loadFolders(accountOf()));
+  onNews(["Email", "Mailbox"], (id) => (id ? accounts.has(id) && void catchUp(accountOf(id)) : catchUpAll()));
+  reachable.subscribe(() => reachable.get() && catchUpAll());
+  signedOff.subscribe(() => signedOff.get() || catchUpAll());
+  followNews();
+  setTimeout(() => void import("../../offline/keep").then(({ keep }) => keep()).catch(() => undefined), 200);
+}

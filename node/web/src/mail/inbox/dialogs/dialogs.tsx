@@ -1,0 +1,59 @@
+import "../../more-styles";
+
+import { Code, Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+
+import { t } from "../../../shared/language";
+import { ProblemAlert } from "../../../shared/parts/feedback";
+import { ask, downloadAddress } from "../../jmap/client";
+import type { Question } from "../asking";
+import type { Account, Email } from "../data/account";
+import { plain } from "../words";
+import { Dialog, Form } from "./dialog";
+import { Empty, MoveFolder, Name, Pick, Remove, Share } from "./folders";
+import { SearchForm } from "./search";
+
+/** Characters of a source that are shown. */
+const MOST = 500_000;
+
+async function sourceOf(account: Account, email: Email): Promise<string> {
+  const reader = (await ask(downloadAddress(account.id, email.blobId, "source", "text/plain"))).body!.pipeThrough(new TextDecoderStream()).getReader();
+  let text = "";
+  for (let part = await reader.read(); !part.done && text.length <= MOST; part = await reader.read()) text += part.value;
+  void reader.cancel();
+  return text;
+}
+
+function Source({ account, email, isWhole }: { account: Account; email: Email; isWhole: boolean }) {
+  const { data, error } = useQuery({ queryKey: ["email-source", account.id, email.id], queryFn: () => sourceOf(account, email), gcTime: 0, networkMode: "always" });
+  const text = (isWhole ? data : data?.split(/\r?\n\r?\n/, 1)[0]) ?? "";
+  return (
+    <Dialog title={isWhole ? t("Source") : t("Headers")} size="xl">
+      <ProblemAlert error={error} />
+      <Code block dir="ltr" style={{ whiteSpace: "pre-wrap" }}>{text.slice(0, MOST)}</Code>
+      {text.length > MOST && <Text mt="xs" size="sm">{t("This is the beginning. Save the message as a file to see all of it.")}</Text>}
+    </Dialog>
+  );
+}
+
+export default function Dialogs({ question }: { question: Question }) {
+  switch (question.kind) {
+    case "new folder": case "rename": return <Name {...question} />;
+    case "move folder": return <MoveFolder {...question} />;
+    case "remove": return <Remove {...question} />;
+    case "empty": return <Empty {...question} />;
+    case "share": return <Share {...question} />;
+    case "move": return <Pick first={question.target.account} choose={question.choose} />;
+    case "search": return <SearchForm {...question} />;
+    case "headers": case "source": return <Source {...question} isWhole={question.kind === "source"} />;
+    case "destroy":
+      return <Form title={t("Delete for good?")} action={t("Delete")} isGrave run={question.run}><Text>{t("This cannot be undone.")}</Text></Form>;
+    case "link":
+      return (
+        <Form title={t("This link leads elsewhere")} action={t("Open it anyway")} isGrave run={() => void open(question.href, "_blank", "noopener,noreferrer")}>
+          <Text>{t("It reads “{text}”, but it leads to:", { text: plain(question.text) })}</Text>
+          <Text fw={700} dir="ltr">{question.host}</Text>
+        </Form>
+      );
+  }
+}

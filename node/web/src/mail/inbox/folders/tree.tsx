@@ -1,0 +1,125 @@
+import { Menu } from "@mantine/core";
+import { type DragEvent, memo, useEffect, useRef, useState } from "react";
+
+import { locale, plural, t } from "../../../shared/language";
+import { compose } from "../../compose/open";
+import { accountsWith, ownAccount, useJmapSession } from "../../jmap/session";
+import { linkTo } from "../../shell/address";
+import { Icon, Tool } from "../../shell/icon";
+import { markRead } from "../actions";
+import { ask, dragged } from "../asking";
+import { type Account, accountOf, type Folder, ROLES } from "../data/account";
+import { loadFolders } from "../data/headers";
+import { folderListing } from "../data/listing";
+import { addressOf, type Place } from "../place";
+import { folderName, treeOf } from "../words";
+
+function FolderItems({ account, folder }: { account: Account; folder: Folder }) {
+  const { myRights: may, role } = folder;
+  const item = (kind: "rename" | "move folder" | "remove" | "empty" | "share", label: string) => <Menu.Item onClick={() => ask({ kind, account, folder })}>{label}</Menu.Item>;
+  const readAll = () => void markRead({ account, listing: folderListing(account, folder.id, false), except: new Set() }, true);
+  return (
+    <>
+      <Menu.Item disabled={!may.maySetSeen || folder.unreadEmails === 0} onClick={readAll}>{t("Mark all as read")}</Menu.Item>
+      {may.mayCreateChild && <Menu.Item onClick={() => ask({ kind: "new folder", account, parent: folder })}>{t("New folder in it…")}</Menu.Item>}
+      {may.mayRename && !role && item("rename", t("Rename…"))}
+      {may.mayRename && !role && item("move folder", t("Move to…"))}
+      {may.mayShare && item("share", t("Share…"))}
+      {may.mayRemoveItems && (role === "trash" || role === "junk") && item("empty", t("Empty…"))}
+      {may.mayDelete && !role && item("remove", t("Remove…"))}
+    </>
+  );
+}
+
+interface LeafProps {
+  account: Account;
+  folder: Folder;
+  depth: number;
+  isShown: boolean;
+  /** Missing if there are no folders in it. */
+  isFolded?: boolean;
+  fold: (key: string) => void;
+  onClose: () => void;
+}
+
+/** Counters are made anew with each change of anything. */
+const same = (a: LeafProps, b: LeafProps) =>
+  a.isShown === b.isShown && a.isFolded === b.isFolded && a.depth === b.depth && JSON.stringify(a.folder) === JSON.stringify(b.folder);
+
+const Leaf = memo(function Leaf({ account, folder, depth, isShown, isFolded, fold, onClose }: LeafProps) {
+  const [isOver, setOver] = useState(false);
+  const name = folderName(folder);
+  const role = ROLES.find((one) => one === folder.role);
+  const count = role === "drafts" ? folder.totalEmails : role === "trash" || role === "sent" ? 0 : folder.unreadEmails;
+  const counted = role === "drafts" ? plural(count, "{n} message", "{n} messages") : plural(count, "{n} unread", "{n} unread");
+  const onDragOver = (event: DragEvent) => {
+    if (!dragged.get() || !folder.myRights.mayAddItems) return;
+    event.preventDefault();
+    setOver(true);
+  };
+  const onDrop = (event: DragEvent) => {
+    event.preventDefault();
+    setOver(false);
+    dragged.get()?.drop(folder, account);
+    dragged.set(undefined);
+  };
+  return (
+    <li className="mail-folder" data-over={isOver || undefined} data-shown={isShown || undefined} onDragOver={onDragOver} onDragLeave={() => setOver(false)} onDrop={onDrop}>
+      <a {...linkTo(addressOf({ accountId: account.id, folder: role ?? folder.id }), onClose)} aria-current={isShown ? "page" : undefined} draggable={false}
+        aria-label={count > 0 ? `${name}, ${counted}` : name} style={{ paddingInlineStart: 10 + Math.min(depth, 6) * 14 }}>
+        <Icon name={role ?? "folder"} size={18} /><bdi>{name}</bdi>{count > 0 && <b>{count.toLocaleString(locale)}</b>}
+      </a>
+      {isFolded !== undefined && (
+        <Tool icon={isFolded ? "down" : "up"} label={t("Folders in {name}", { name })} aria-expanded={!isFolded} onClick={() => fold(`${account.id} ${folder.id}`)} />
+      )}
+      <Menu position="bottom-start" shadow="md" withInitialFocusPlaceholder={false}>
+        <Menu.Target><Tool icon="more" className="mail-folder-more" label={t("Menu of {name}", { name })} tabIndex={isShown ? 0 : -1} /></Menu.Target>
+        <Menu.Dropdown><FolderItems account={account} folder={folder} /></Menu.Dropdown>
+      </Menu>
+    </li>
+  );
+}, same);
+
+function Tree({ account, name, here, onClose }: { account: Account; name?: string; here: Place; onClose: () => void }) {
+  const [folded, setFolded] = useState<string[]>([]);
+  const fold = (key: string) => setFolded((all) => (all.includes(key) ? all.filter((one) => one !== key) : [...all, key]));
+  const isFolded = (id: string) => folded.includes(`${account.id} ${id}`);
+  const shown = (here.accountId ?? ownAccount()) === account.id ? account.folder(here.folder) : undefined;
+  useEffect(() => {
+    if (name && !account.folders) void loadFolders(account);
+  }, [account, name]);
+  if (!account.folders?.length) return null;
+  const list = (
+    <ul aria-label={name}>
+      {treeOf(account).filter(({ above }) => !above.some(isFolded)).map(({ folder, depth, hasChildren }) => (
+        <Leaf key={folder.id} account={account} folder={folder} depth={depth} isShown={folder.id === shown?.id}
+          isFolded={hasChildren ? isFolded(folder.id) : undefined} fold={fold} onClose={onClose} />
+      ))}
+    </ul>
+  );
+  return name ? <details open><summary><bdi>{name}</bdi></summary>{list}</details> : list;
+}
+
+/** `isReady`: the first screen stands, so the accounts of others may be asked for. `isOver`: it lies over the list, in a narrow window. */
+export function Folders({ here, isReady, isOver, onClose }: { here: Place; isReady: boolean; isOver: boolean; onClose: () => void }) {
+  const session = useJmapSession(isReady);
+  const own = accountOf();
+  const nav = useRef<HTMLElement>(null);
+  useEffect(() => {
+    if (isOver) nav.current!.querySelector<HTMLElement>("[aria-current], a")?.focus();
+  }, [isOver]);
+  useEffect(() => {
+    if (isReady && !own.folders) void loadFolders(own);
+  }, [isReady, own]);
+  return (
+    <>
+      {isOver && <button type="button" className="mail-veil" aria-label={t("Close")} onClick={onClose} />}
+      <nav className="mail-folders" aria-label={t("Folders")} ref={nav}>
+        <button type="button" className="mail-write" onClick={() => compose({ kind: "new" })}><Icon name="drafts" />{t("New message")}</button>
+        <Tree account={own} here={here} onClose={onClose} />
+        <button type="button" className="mail-add" onClick={() => ask({ kind: "new folder", account: own })}><Icon name="plus" size={18} />{t("New folder")}</button>
+        {accountsWith(session, "mail").slice(1).map((id) => <Tree key={id} account={accountOf(id)} name={session!.accounts[id].name} here={here} onClose={onClose} />)}
+      </nav>
+    </>
+  );
+}

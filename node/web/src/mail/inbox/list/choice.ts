@@ -1,0 +1,73 @@
+// Which row the keys act on, and which rows are ticked.
+import { useState } from "react";
+
+import type { Target } from "../actions";
+import { needHeaders } from "../data/headers";
+import type { Listing, Row } from "../data/listing";
+
+interface Ticks {
+  /** The whole list is ticked, and `rows` are the exceptions. */
+  all: boolean;
+  /** For the key of each row one of its messages. */
+  rows: Map<string, string>;
+}
+
+interface State { listing: Listing; cursor: { index: number; key?: string; moves: number }; ticks: Ticks; anchor?: number }
+
+const NONE: Ticks = { all: false, rows: new Map() };
+
+export type Choice = ReturnType<typeof useChoice>;
+
+export function useChoice(listing: Listing, openKey: string | undefined) {
+  const fresh: State = { listing, cursor: { index: 0, moves: 0 }, ticks: NONE };
+  const [stored, store] = useState(fresh);
+  const { cursor, ticks, anchor } = stored.listing === listing ? stored : fresh;
+  const update = (change: (state: State) => Partial<State>) => store((before) => {
+    const state = before.listing === listing ? before : fresh;
+    return { ...state, ...change(state) };
+  });
+  // it stays with its row when others come and go; when its own goes, the next one moves up
+  const index = listing.indexOf(openKey) ?? listing.indexOf(cursor.key) ?? Math.max(0, Math.min(cursor.index, listing.total - 1));
+  const rows = [...ticks.rows.values()].flatMap((id) => listing.rowOf(id) ?? []);
+  const count = ticks.all ? listing.total - rows.length : rows.length;
+
+  const tick = (some: Row[], on: boolean, at: number) => update(({ ticks }) => {
+    const next = new Map(ticks.rows);
+    for (const { key, id } of some) {
+      if (on === ticks.all) next.delete(key);
+      else next.set(key, id);
+    }
+    return { ticks: { all: ticks.all, rows: next }, anchor: at };
+  });
+  const isTicked = (row: Row) => ticks.all !== ticks.rows.has(row.key);
+
+  return {
+    index, count, isTicked, isAll: ticks.all && rows.length === 0,
+    /** Grows when the row is to be brought into sight. */
+    moves: cursor.moves,
+    moveTo(wanted: number) {
+      const index = Math.max(0, Math.min(wanted, listing.total - 1));
+      update(({ cursor }) => ({ cursor: { index, key: listing.at(index)?.key, moves: cursor.moves + 1 } }));
+    },
+    /** `stretch`: all rows since the one that was ticked last. */
+    async toggle(at: number, stretch = false) {
+      const row = listing.at(at);
+      if (!row?.email) return;
+      if (!stretch || anchor === undefined) return tick([row], !isTicked(row), at);
+      const between = () => listing.rows.slice(Math.max(0, Math.min(at, anchor) - listing.position), Math.max(at, anchor) + 1 - listing.position);
+      await needHeaders(listing.account, between().map(({ id }) => id));
+      tick(between(), true, at);
+    },
+    tickAll: () => update(() => ({ ticks: { all: true, rows: new Map() } })),
+    clear: () => update(() => ({ ticks: NONE, anchor: undefined })),
+    /** What is ticked. */
+    target(): Target | undefined {
+      const { account } = listing;
+      if (count === 0) return undefined;
+      if (!ticks.all) return { account, emails: rows.flatMap(({ emails }) => emails) };
+      const isAllHere = listing.rows.length === listing.total && listing.rows.every(({ id }) => account.isWhole(id));
+      if (isAllHere) return { account, emails: listing.rows.filter(isTicked).flatMap(({ emails }) => emails) };
+      return { account, listing, except: new Set(rows.flatMap(({ emails }) => emails.map(({ id }) => id))) };
+    },
+  };
+}

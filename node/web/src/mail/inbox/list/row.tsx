@@ -1,0 +1,85 @@
+import { memo, type ReactNode } from "react";
+
+import { plural, t } from "../../../shared/language";
+import { Icon } from "../../shell/icon";
+import { type Email, folderOf, isUnread } from "../data/account";
+import type { Listing, Row } from "../data/listing";
+import { shownOf } from "../reading/shown";
+import { folderName, isMe, nameOf, plain, shortTime, subjectOf } from "../words";
+
+/** With the words that were found, as the node marks them (RFC 8621 §5). */
+export interface Snippet { subject: string | null; preview: string | null }
+
+const ENTITIES: Record<string, string | undefined> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'", "#39": "'", "#x27": "'" };
+
+/** Never as markup: the marks are cut out, and the rest is text. */
+function marked(snippet: string): ReactNode {
+  const text = (part: string) => plain(part).replace(/&(#?\w+);/g, (whole, name: string) => (Object.hasOwn(ENTITIES, name) ? ENTITIES[name]! : whole));
+  return snippet.split(/<\/?mark>/).map((part, at) => (at % 2 === 1 ? <mark key={at}>{text(part)}</mark> : text(part)));
+}
+
+function people(email: Email, shown: Email[], isOutgoing: boolean): string {
+  if (isOutgoing) return t("To: {names}", { names: [...(email.to ?? []), ...(email.cc ?? [])].slice(0, 5).map(nameOf).join(", ") || "…" });
+  const names = [...new Set(shown.map(({ from }) => (isMe(from?.[0]) ? t("me") : nameOf(from?.[0]))))];
+  return (names.length > 3 ? [names[0], "…", ...names.slice(-2)] : names).join(", ");
+}
+
+/** What a row shows, as plain values: it is drawn again only if one of them changes. */
+export function factsOf({ account, source }: Listing, { email, emails }: Row) {
+  if (!email) return undefined;
+  const folder = account.folder(folderOf(email));
+  const shown = source.collapse ? shownOf(account, email) : emails;
+  return {
+    who: people(email, shown, folder?.role === "sent" || folder?.role === "drafts"),
+    subject: subjectOf(email),
+    preview: plain(email.preview),
+    received: email.receivedAt,
+    count: shown.length,
+    isUnread: emails.some(isUnread),
+    isStarred: emails.some(({ keywords }) => keywords.$flagged),
+    isAnswered: !!email.keywords.$answered,
+    hasDraft: shown.some(({ keywords }) => keywords.$draft),
+    hasAttachment: shown.some((one) => one.hasAttachment),
+    folder: !source.folder && folder ? folderName(folder) : undefined,
+  };
+}
+
+type Props = Partial<NonNullable<ReturnType<typeof factsOf>>> & { index: number; top: number; isTicked: boolean; isCursor: boolean; isOpen: boolean; snippet?: Snippet };
+
+export const rowId = (index: number) => `mail-row-${index}`;
+
+/** Clicks and drags are the list's business: it knows the row by `data-index`. */
+export const RowView = memo(function RowView(props: Props) {
+  const { index, who, subject, received, count = 0, snippet } = props;
+  const common = { id: rowId(index), role: "row", className: "mail-row", "aria-rowindex": index + 1, "data-index": index, style: { top: props.top } };
+  if (!received) return <div {...common} data-waiting><div role="gridcell"><span className="unseen">{t("Loading")}</span></div></div>;
+  const time = shortTime(received);
+  const name = [
+    props.isUnread && t("unread"), who, subject, time, props.hasAttachment && t("has attachment"), props.isStarred && t("starred"),
+    count > 1 && plural(count, "{n} message", "{n} messages"), props.folder,
+  ];
+  return (
+    <div {...common} draggable aria-label={name.filter(Boolean).join(", ")} aria-selected={props.isTicked} aria-current={props.isOpen || undefined}
+      data-unread={props.isUnread || undefined} data-cursor={props.isCursor || undefined}>
+      <div role="gridcell" className="mail-row-marks">
+        <button type="button" role="checkbox" className="mail-tick" tabIndex={-1} data-do="tick" aria-checked={props.isTicked} aria-label={t("Select")} />
+        <button type="button" className="mail-star" tabIndex={-1} data-do="star" aria-pressed={props.isStarred} aria-label={t("Star")}><Icon name="star" size={17} /></button>
+      </div>
+      <div role="gridcell" className="mail-row-text">
+        <div>
+          <bdi className="mail-row-who">{who}</bdi>
+          {count > 1 && <span className="mail-chip">{count}</span>}
+          {props.hasDraft && <span className="mail-row-draft">{t("Draft")}</span>}
+          <time dateTime={received}>{time}</time>
+        </div>
+        <div>
+          {props.isAnswered && <Icon name="reply" size={14} />}
+          <bdi className="mail-row-subject">{snippet?.subject ? marked(snippet.subject) : subject}</bdi>
+          {props.hasAttachment && <Icon name="clip" size={15} />}
+          {props.folder && <bdi className="mail-chip">{props.folder}</bdi>}
+        </div>
+        <div><bdi className="mail-row-preview">{snippet?.preview ? marked(snippet.preview) : props.preview}</bdi></div>
+      </div>
+    </div>
+  );
+});

@@ -1,0 +1,69 @@
+// Browsers cap the height of an element. A longer list gets a scroll bar of that height which stands for all of it:
+// dragging it jumps in proportion, while wheel, finger and keys still move pixel for pixel.
+import { useCallback, useLayoutEffect, useRef, useState } from "react";
+
+export const ROW = 76;
+const TALLEST = 8_000_000;
+/** At both ends the bar is true to scale, so that it arrives there together with the list. */
+const EDGE = 100_000;
+
+/** Maps a place in a range that ends at `from` to one that ends at `to`. */
+function rescale(place: number, from: number, to: number): number {
+  if (from === to || place <= EDGE) return place;
+  if (place >= from - EDGE) return place + to - from;
+  return EDGE + ((place - EDGE) * (to - 2 * EDGE)) / (from - 2 * EDGE);
+}
+
+export function useScroll(total: number) {
+  const element = useRef<HTMLDivElement>(null);
+  /** `top`: of what is in sight, within the whole list; `bar`: within the element. */
+  const [place, setPlace] = useState({ top: 0, bar: 0 });
+  const [view, setView] = useState(innerHeight);
+  const height = Math.min(total * ROW, TALLEST);
+  const latest = useRef({ ...place, whole: 0, range: 0 });
+  Object.assign(latest.current, { whole: Math.max(0, total * ROW - view), range: Math.max(0, height - view) });
+
+  const take = useCallback((top: number) => {
+    const next = { top, bar: element.current!.scrollTop };
+    Object.assign(latest.current, next);
+    setPlace((before) => (before.top === top && before.bar === next.bar ? before : next));
+  }, []);
+
+  const scrollTo = useCallback((wanted: number) => {
+    const { whole, range } = latest.current;
+    const top = Math.max(0, Math.min(wanted, whole));
+    element.current!.scrollTop = rescale(top, whole, range);
+    take(whole === range ? element.current!.scrollTop : top);
+  }, [take]);
+
+  const onScroll = () => {
+    const { top, bar, whole, range } = latest.current;
+    const now = element.current!.scrollTop;
+    const isJump = whole === range || Math.abs(now - bar) > 3 * view || now <= 0 || now >= range;
+    if (now !== bar) take(isJump ? rescale(now, range, whole) : top + now - bar);
+  };
+  const onScrollEnd = () => latest.current.whole > latest.current.range && scrollTo(latest.current.top);
+
+  useLayoutEffect(() => {
+    const observer = new ResizeObserver(([{ target }]) => target.clientHeight > 0 && setView(target.clientHeight));
+    observer.observe(element.current!);
+    return () => observer.disconnect();
+  }, []);
+
+  /** Brings a row into sight. */
+  const reveal = (index: number) => {
+    const { top } = latest.current;
+    if (index * ROW < top) scrollTo(index * ROW);
+    else if ((index + 1) * ROW > top + view) scrollTo((index + 1) * ROW - view);
+  };
+
+  const top = Math.min(place.top, latest.current.whole);
+  return {
+    element, height, onScroll, onScrollEnd, reveal, top,
+    scrollBy: (rows: number) => scrollTo(latest.current.top + rows * ROW),
+    first: Math.max(0, Math.floor(top / ROW)),
+    last: Math.floor((top + view) / ROW),
+    /** Where a row stands within the element. */
+    offsetOf: (index: number) => index * ROW - place.top + place.bar,
+  };
+}

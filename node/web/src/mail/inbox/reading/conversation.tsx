@@ -1,0 +1,80 @@
+import { useEffect, useLayoutEffect, useRef, useState } from "react";
+
+import { plural, t } from "../../../shared/language";
+import { compose } from "../../compose/open";
+import { Icon } from "../../shell/icon";
+import { noteRead } from "../actions";
+import { type Account, type Email, isUnread } from "../data/account";
+import { subjectOf } from "../words";
+import { viewAddress } from "./details";
+import { print } from "./frame";
+import { Folded, Message } from "./message";
+
+/** Each message that is unfolded is a frame. Of more unread ones than these the rest stays folded, and unread. */
+const MOST = 10;
+
+interface Props {
+  account: Account;
+  /** The one that it was opened by. */
+  email: Email;
+  emails: Email[];
+  isActive: boolean;
+}
+
+export function Conversation({ account, email, emails, isActive }: Props) {
+  const element = useRef<HTMLDivElement>(null);
+  const heading = useRef<HTMLHeadingElement>(null);
+  // a message keeps how it was first shown, also when it has been read by that
+  const [unfolded, setUnfolded] = useState<Record<string, boolean>>({});
+  const unread = emails.filter(isUnread).slice(0, MOST);
+  const isUnfolded = (one: Email) => emails.length === 1 || (unfolded[one.id] ?? (one.id === email.id || unread.includes(one)));
+  const unfold = (one: Email, is: boolean) => setUnfolded({ ...unfolded, [one.id]: is });
+
+  const noted = useRef(new Set<string>());
+  const toNote = isActive ? emails.filter((one) => isUnfolded(one) && !noted.current.has(one.id)) : [];
+  useEffect(() => {
+    if (!isActive) return noted.current.clear();
+    if (toNote.length === 0) return;
+    // after it is drawn: the reader does not wait for this
+    const timer = setTimeout(() => {
+      toNote.forEach(({ id }) => noted.current.add(id));
+      setUnfolded((before) => ({ ...Object.fromEntries(emails.map((one) => [one.id, isUnfolded(one)])), ...before }));
+      void noteRead(account, toNote.filter(isUnread));
+    }, 30);
+    return () => clearTimeout(timer);
+  }, [isActive, toNote.map(({ id }) => id).join()]);
+
+  useLayoutEffect(() => {
+    if (!isActive) return;
+    if (!document.activeElement?.closest('[role="dialog"], [role="search"]')) heading.current!.focus({ preventScroll: true });
+    const first = element.current!.querySelector<HTMLElement>(".mail-message");
+    if (first && emails.length > 1) element.current!.scrollTop = first.offsetTop > element.current!.clientHeight / 2 ? first.offsetTop - 120 : 0;
+  }, [isActive]);
+
+  const last = emails.filter(({ keywords }) => !keywords.$draft).at(-1);
+  const write = (kind: "reply" | "all" | "forward") => () => compose({ kind, accountId: account.id, emailId: last!.id });
+  return (
+    <div className="mail-conversation" ref={element} data-active={isActive || undefined} inert={!isActive}>
+      <div className="mail-subject">
+        <h2 ref={heading} tabIndex={-1}><bdi>{subjectOf(emails[0] ?? email)}</bdi></h2>
+        {emails.length > 1 && (
+          <>
+            <span>{plural(emails.length, "{n} message", "{n} messages")}</span>
+            {!emails.every(isUnfolded) && <button type="button" onClick={() => setUnfolded(Object.fromEntries(emails.map(({ id }) => [id, true])))}>{t("Unfold all")}</button>}
+            <button type="button" onClick={() => print(viewAddress(account.id, email.id, { print: true, thread: true }))}>{t("Print all")}</button>
+          </>
+        )}
+      </div>
+      {emails.map((one) => (isUnfolded(one)
+        ? <Message key={one.id} account={account} email={one} isActive={isActive} fold={emails.length > 1 ? () => unfold(one, false) : undefined} />
+        : <Folded key={one.id} email={one} unfold={() => { unfold(one, true); heading.current!.focus({ preventScroll: true }); }} />))}
+      {last && (
+        <div className="mail-answers">
+          <button type="button" className="shell-button" onClick={write("reply")}><Icon name="reply" size={18} />{t("Reply")}</button>
+          <button type="button" className="shell-button" onClick={write("all")}><Icon name="all" size={18} />{t("Reply to all")}</button>
+          <button type="button" className="shell-button" onClick={write("forward")}><Icon name="forward" size={18} />{t("Forward")}</button>
+        </div>
+      )}
+    </div>
+  );
+}

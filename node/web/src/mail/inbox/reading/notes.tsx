@@ -1,0 +1,47 @@
+// What stands between the head of a message and its text.
+import type { ReactNode } from "react";
+
+import { locale, said, t } from "../../../shared/language";
+import { Icon, type IconName } from "../../shell/icon";
+import { plain } from "../words";
+import type { Details } from "./details";
+
+export function Note({ icon, isWarning, children }: { icon?: IconName; isWarning?: boolean; children: ReactNode }) {
+  return <div className="mail-note" role="note" data-warning={isWarning || undefined}>{icon && <Icon name={icon} size={18} />}{children}</div>;
+}
+
+export function Warnings({ trust, address }: { trust: Details["trust"]; address: string }) {
+  const values = { address: plain(address) };
+  if (trust.sender === "failed") {
+    return <Note icon="warning" isWarning><p>{t("This message probably does not come from {address}. Do not open its links or attachments.", values)}</p></Note>;
+  }
+  return trust.isNamedLikeColleague && (
+    <Note icon="warning" isWarning><p>{t("The sender has the name of a colleague, but writes from outside, as {address}.", values)}</p></Note>
+  );
+}
+
+export function WhyJunk({ rating }: { rating: Details["rating"] }) {
+  if (!rating?.isJunk) return <Note icon="junk"><p>{t("The filter did not put this message into Junk. A person or a rule has moved it here.")}</p></Note>;
+  const reasons = rating.reasons.filter(({ points }) => points > 0);
+  return (
+    <Note icon="junk">
+      <div>
+        <p><b>{t("Why is this in Junk?")}</b> {said(rating.text)}</p>
+        {reasons.length > 0 && <ul>{reasons.map(({ name, text, points }) => <li key={name}>{said(text)} (+{points.toLocaleString(locale)})</li>)}</ul>}
+      </div>
+    </Note>
+  );
+}
+
+/** `always` is offered only for a sender who is proven: anybody can write another's address. */
+export function Pictures({ state, show, always }: { state: Details["remotePictures"]; show: () => void; always?: () => void }) {
+  if (state === "none") return null;
+  if (state === "forbidden") return <Note icon="picture"><p>{t("Pictures at other servers are turned off for your company.")}</p></Note>;
+  return (
+    <Note icon="picture">
+      <p>{t("Pictures at other servers are not shown.")}</p>
+      <button type="button" onClick={show}>{t("Show pictures")}</button>
+      {always && <button type="button" onClick={always}>{t("Always from this sender")}</button>}
+    </Note>
+  );
+}

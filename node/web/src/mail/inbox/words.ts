@@ -1,0 +1,58 @@
+// How folders, people, times and sizes are written.
+import { locale, t } from "../../shared/language";
+import { start } from "../../shared/start";
+import type { Address } from "../compose/open";
+import { timeZone } from "../preferences";
+import { type Account, type Email, type Folder, type Role, ROLES } from "./data/account";
+
+export function roleName(role: Role): string {
+  return { inbox: t("Inbox"), drafts: t("Drafts"), sent: t("Sent"), archive: t("Archive|folder"), junk: t("Junk"), trash: t("Trash") }[role];
+}
+
+export const folderName = (folder: Folder) => (folder.role && roleName(folder.role)) || folder.name;
+
+export interface Branch { folder: Folder; depth: number; path: string; above: string[]; hasChildren: boolean }
+
+/** The folders of an account, each before those in it. */
+export function treeOf(account: Account): Branch[] {
+  const rank = ({ role }: Folder) => (role && ROLES.includes(role) ? ROLES.indexOf(role) : ROLES.length);
+  const { compare } = new Intl.Collator(locale, { numeric: true });
+  const children = new Map<string | null, Folder[]>();
+  for (const folder of [...(account.folders ?? [])].sort((a, b) => rank(a) - rank(b) || compare(a.name, b.name))) {
+    (children.get(folder.parentId) ?? children.set(folder.parentId, []).get(folder.parentId)!).push(folder);
+  }
+  const below = (above: string[], prefix: string): Branch[] => (children.get(above.at(-1) ?? null) ?? []).flatMap((folder) => {
+    const path = prefix + folderName(folder);
+    return [{ folder, depth: above.length, path, above, hasChildren: children.has(folder.id) }, ...below([...above, folder.id], `${path}/`)];
+  });
+  return below([], "");
+}
+
+/** Marks that turn the direction of writing can make `fdp.exe` read as `exe.pdf`. */
+export const plain = (text: string) => text.replace(/[\u202a-\u202e\u2066-\u2069]/g, "");
+
+export const subjectOf = (email: Email) => plain(email.subject ?? "").trim() || t("(no subject)");
+export const nameOf = (who: Address | undefined) => plain(who?.name?.trim() || who?.email || "") || t("(no name)");
+export const isMe = (who: Address | undefined) => who?.email.toLowerCase() === start.session?.mail.toLowerCase();
+
+const formats = new Map<string, Intl.DateTimeFormat>();
+
+function format(date: Date, options: Intl.DateTimeFormatOptions): string {
+  const key = JSON.stringify(options);
+  return (formats.get(key) ?? formats.set(key, new Intl.DateTimeFormat(locale, { ...options, timeZone: timeZone() })).get(key)!).format(date);
+}
+
+/** Only as much as tells it from today. */
+export function shortTime(time: string): string {
+  const date = new Date(time);
+  const shares = (options: Intl.DateTimeFormatOptions) => format(date, options) === format(new Date(), options);
+  if (shares({ dateStyle: "short" })) return format(date, { timeStyle: "short" });
+  return format(date, shares({ year: "numeric" }) ? { day: "numeric", month: "short" } : { dateStyle: "medium" });
+}
+
+export const longTime = (time: string) => format(new Date(time), { dateStyle: "medium", timeStyle: "short" });
+
+export function sizeOf(bytes: number): string {
+  const [unit, value] = bytes < 1e6 ? ["kilobyte", Math.ceil(bytes / 1e3)] : ["megabyte", bytes / 1e6];
+  return value.toLocaleString(locale, { style: "unit", unit, maximumFractionDigits: 1 });
+}
