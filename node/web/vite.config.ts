@@ -1,24 +1,37 @@
-import react from "@vitejs/plugin-react";
-import { defineConfig } from "vite";
+import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
 
-/** All files of a language come in one piece. */
-function language(id: string): string | null {
-  const code = /\/languages\/([\w-]+)(\/[\w-]+)?\.json/.exec(id)?.[1];
-  return code ? `language-${code}` : null;
-}
+import react from "@vitejs/plugin-react";
+import { defineConfig, type Plugin } from "vite";
+
+/** What the first screen needs is one file, also if later ones need parts of it. With a second group the bundler's helpers would be another. */
+const groups = [{ name: "mail", tags: ["$initial" as const] }];
+
+/** The service worker of the pages for mail, with the names of their files: so it is another one whenever they are. */
+const worker: Plugin = {
+  name: "worker",
+  enforce: "post",
+  applyToEnvironment: ({ name }) => name === "mail",
+  generateBundle(_, bundle) {
+    const files = JSON.stringify(["icon.svg", ...Object.keys(bundle).filter((name) => name.startsWith("assets/"))].map((name) => `/${name}`).sort());
+    const release = createHash("sha256").update(files).digest("hex").slice(0, 16);
+    const source = `const RELEASE = "${release}";\nconst FILES = ${files};\n${readFileSync(new URL("src/mail/offline/worker.js", import.meta.url), "utf8")}`;
+    this.emitFile({ type: "asset", fileName: "sw.js", source });
+  },
+};
 
 const node = { target: "https://localhost:4040", secure: false };
 
 // Everything ends up in files of our own origin: no inline scripts, no data: addresses (Content-Security-Policy).
 // The two programs are built apart, so that the first screen of each is one script and one style sheet.
 export default defineConfig({
-  plugins: [react()],
+  plugins: [react(), worker],
   build: { assetsInlineLimit: 0, modulePreload: { polyfill: false }, chunkSizeWarningLimit: 1500, reportCompressedSize: false },
   environments: {
     client: { build: { cssCodeSplit: false, rolldownOptions: { input: "index.html" } } },
     mail: {
       consumer: "client",
-      build: { emptyOutDir: false, rolldownOptions: { input: "mail.html", output: { codeSplitting: { groups: [{ name: language, debugName: "languages" }] } } } },
+      build: { emptyOutDir: false, rolldownOptions: { input: "mail.html", output: { codeSplitting: { groups } } } },
     },
   },
   builder: {},

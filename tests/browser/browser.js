@@ -22,8 +22,9 @@ export function need(name) {
   return value;
 }
 
-export async function launch() {
-  return chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", headless: true, args: FLAGS });
+/** Service workers need `--ignore-certificate-errors` among `flags`. */
+export async function launch(flags = []) {
+  return chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", headless: true, args: [...FLAGS, ...flags] });
 }
 
 /** While working on the pages: those of a folder in place of the ones that are built into the node. */
@@ -49,7 +50,8 @@ export async function assertAccessible(page) {
 
 /** A page of its own browser profile, with the complaints that it collects. */
 export async function open(browser, url, viewport = DESK, options = {}) {
-  const context = await browser.newContext({ ignoreHTTPSErrors: true, viewport, reducedMotion: "reduce", ...options });
+  // a worker needs a certificate that the browser trusts: see `launch`
+  const context = await browser.newContext({ ignoreHTTPSErrors: true, viewport, reducedMotion: "reduce", serviceWorkers: "block", ...options });
   if (process.env.POSTHOUSE_PAGES) await showBuild(context, process.env.POSTHOUSE_PAGES);
   const page = await context.newPage();
   const complaints = [];

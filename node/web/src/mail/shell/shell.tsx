@@ -99,7 +99,7 @@ export function Shell() {
     "g i": go("/"), "g d": go("/mail/drafts"), "g t": go("/mail/sent"), "g a": go("/mail/archive"), "g c": go("/contacts"), "g l": go("/calendar"), "g k": go("/tasks"),
   });
   return (
-    <div className="shell">
+    <div className="shell" data-signed-off={isSignedOff || undefined}>
       <header className="shell-head">
         <button type="button" className="shell-skip" onClick={focusContent}>{t("Skip to the content")}</button>
         <a className="shell-brand" {...linkTo("/")} aria-label={productName()}>

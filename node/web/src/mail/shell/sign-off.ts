@@ -1,11 +1,16 @@
 import { api, Problem } from "../../shared/api/client";
 import { t } from "../../shared/language";
+import { stayOff } from "../../shared/ticket";
 import { notify } from "../notices";
 
 const tabs = new BroadcastChannel("posthouse-sign-off");
-const leave = () => location.assign("/?signed-off");
 /** How long the browser or the node is waited for. */
 const patiently = (work: Promise<unknown>) => Promise.race([work, new Promise((resolve) => setTimeout(resolve, 3000))]);
+
+function leave() {
+  stayOff();
+  location.assign("/");
+}
 
 /** What is to be finished while the sign-on still holds. */
 export const beforeSignOff = new Set<() => Promise<unknown>>();

@@ -1,0 +1,97 @@
+// Makes the pages work without a connection. Loaded after the first screen.
+import { type Change, version } from "../inbox/data/account";
+import { listings } from "../inbox/data/listing";
+import { arrived, enqueue, waiting } from "../inbox/data/queue";
+import { removeDatabase, removeWorker } from "../shell/sign-off";
+import { reachable } from "../shell/state";
+import { keepBodies } from "./bodies";
+import { mayKeep, PREFIX, shelf, shelfName, storeList } from "./shelf";
+
+/** Where the worker looks for the page. */
+const PAGE = "posthouse-page";
+
+/** What runs `work` a while after it was asked for, never twice at once. A failure waits for the next time. */
+function later(milliseconds: number, work: () => Promise<unknown>): () => void {
+  let last: Promise<unknown> = Promise.resolve();
+  let isAsked = false;
+  return () => {
+    if (isAsked) return;
+    isAsked = true;
+    last = last.then(async () => {
+      if (milliseconds > 0) await new Promise((resolve) => setTimeout(resolve, milliseconds));
+      isAsked = false;
+      await work();
+    }).catch(() => undefined);
+  };
+}
+
+/** Of whoever was signed on here before, or all. */
+async function removeOthers() {
+  const isOther = (name = "") => name.startsWith(PREFIX) && !(mayKeep() && name === shelfName());
+  for (const { name } of await indexedDB.databases()) if (isOther(name)) await removeDatabase(name!);
+  for (const name of await caches.keys()) if (isOther(name)) await caches.delete(name);
+}
+
+/** Changes that an earlier page could not send are sent by this one. */
+async function keepChanges() {
+  const database = await shelf();
+  let stored = new Set<Change>(await database.getAll("changes"));
+  for (const change of stored) void enqueue(change);
+  const store = later(0, async () => {
+    const [before, now] = [stored, new Set(waiting.get())];
+    const { store, done } = database.transaction("changes", "readwrite");
+    for (const change of before) if (!now.has(change)) void store.delete(change.key);
+    for (const change of now) if (!before.has(change)) void store.put(change);
+    await done;
+    stored = now;
+  });
+  waiting.subscribe(store);
+  store();
+}
+
+function keepLists() {
+  const stored = new WeakMap<object, string>();
+  const store = later(1500, async () => {
+    for (const listing of [...listings.values()]) {
+      const { window, source, account } = listing;
+      if (!source.folder || !window || window.position > 0 || window.asked === 0) continue;
+      const mark = `${account.state} ${window.asked} ${listing.rows.filter(({ email }) => email).length}`;
+      if (stored.get(listing) !== mark) await storeList(listing, window.ids);
+      stored.set(listing, mark);
+    }
+  });
+  version.subscribe(store);
+  store();
+}
+
+/** Fails where the browser does not trust the node's certificate. */
+async function keepPages() {
+  const registration = await navigator.serviceWorker.register("/sw.js");
+  const coming = registration.installing ?? registration.waiting;
+  if (coming) {
+    await new Promise((resolve, reject) => coming.addEventListener("statechange", () => {
+      if (coming.state === "activated") resolve(undefined);
+      else if (coming.state === "redundant") reject(new Error("the pages could not be stored"));
+    }));
+  }
+  // only now: the page must not name files that the worker lacks
+  const page = await fetch("/");
+  if (page.ok && mayKeep()) await (await caches.open(PAGE)).put("/", page);
+}
+
+export async function keep() {
+  if (!mayKeep()) return void (await Promise.all([removeOthers(), removeWorker()]));
+  await keepChanges();
+  keepLists();
+  await removeOthers();
+  let hasPages = false;
+  const refresh = later(2000, async () => {
+    if (!reachable.get() || !mayKeep()) return;
+    if (!hasPages) await keepPages();
+    hasPages = true;
+    await keepBodies();
+  });
+  arrived.subscribe(() => hasPages && refresh());
+  reachable.subscribe(refresh);
+  refresh();
+}
