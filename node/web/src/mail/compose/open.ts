@@ -6,7 +6,12 @@ export interface Address { name?: string | null; email: string }
 export type Wish =
   | { kind: "new"; to?: Address[]; subject?: string; text?: string }
   | { kind: "mailto"; url: string }
-  | { kind: "reply" | "all" | "forward" | "draft"; accountId: string; emailId: string };
+  | { kind: "reply" | "all" | "forward" | "draft"; accountId: string; emailId: string }
+  /** One that this tab has already. */
+  | { kind: "kept"; id: string };
+
+/** Is in `localStorage` while the browser may have drafts: without any, the first screen loads nothing for them. */
+export const KEPT = "posthouse-drafts";
 
 let wishes: { id: number; wish: Wish }[] = [];
 let count = 0;

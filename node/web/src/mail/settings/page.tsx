@@ -3,7 +3,7 @@ import "../../shared/style.css";
 import "./settings.css";
 
 import { useLocation, useNavigate } from "@tanstack/react-router";
-import type { MouseEvent } from "react";
+import { lazy, type MouseEvent, Suspense } from "react";
 
 import { AccountPage } from "../../shared/account/account";
 import { SharingPage } from "../../shared/account/sharing";
@@ -11,8 +11,13 @@ import { SortingPage } from "../../shared/account/sorting";
 import { t } from "../../shared/language";
 import { GeneralPage } from "./general";
 
+const IdentitiesPage = lazy(() => import("../compose/identities"));
+const WaitingPage = lazy(() => import("../compose/waiting"));
+
 const PARTS = [
   { path: "/settings", label: t("General"), page: <GeneralPage /> },
+  { path: "/settings/senders", label: t("Senders and signatures"), page: <IdentitiesPage /> },
+  { path: "/settings/waiting", label: t("Waiting messages"), page: <WaitingPage /> },
   { path: "/settings/rules", label: t("Rules and out of office"), page: <SortingPage /> },
   { path: "/settings/sharing", label: t("Shared mail and deputies"), page: <SharingPage /> },
   { path: "/settings/account", label: t("Your account"), page: <AccountPage signedOff={() => location.assign("/")} /> },
@@ -34,7 +39,7 @@ export default function SettingsPage() {
           <a key={path} href={path} aria-current={path === shown.path ? "page" : undefined} onClick={(event) => go(event, path)}>{label}</a>
         ))}
       </nav>
-      <div className="settings-page">{shown.page}</div>
+      <div className="settings-page"><Suspense>{shown.page}</Suspense></div>
     </div>
   );
 }

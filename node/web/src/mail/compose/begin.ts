@@ -1,0 +1,149 @@
+// What stands in the editor when it opens.
+import { t } from "../../shared/language";
+import { accountOf } from "../inbox/data/account";
+import { type Details, viewAddress } from "../inbox/reading/details";
+import { longTime } from "../inbox/words";
+import { ask, call, downloadAddress, type Got, isPassing, ME, problemOf } from "../jmap/client";
+import { jmapSession, ownAccount } from "../jmap/session";
+import { preferences } from "../preferences";
+import { queries } from "../queries";
+import { distinct, isSame, readMailto, written } from "./addresses";
+import { type Draft, following, type Ids, type Piece, randomId } from "./draft";
+import { cleaned, escaped, htmlOf, isPicture, linesOf, quotedText, textOf } from "./html";
+import type { Address, Wish } from "./open";
+import { identities, type Identity, signatureHtml, signatureText, writerOf } from "./writers";
+
+interface Part { partId: string; blobId: string; name: string | null; type: string; size: number; cid: string | null }
+
+interface Source extends Record<"from" | "to" | "cc" | "bcc" | "replyTo", Address[] | null>, Ids {
+  subject: string | null;
+  sentAt: string | null;
+  receivedAt: string;
+  keywords: Record<string, boolean>;
+  attachments: Part[];
+  textBody: Part[];
+  htmlBody: Part[];
+  bodyValues?: Record<string, { value: string }>;
+  quotedHtml?: string;
+  "header:Delivered-To:asText": string | null;
+}
+
+const PROPERTIES = "from to cc bcc replyTo messageId inReplyTo references subject sentAt receivedAt keywords attachments textBody htmlBody header:Delivered-To:asText".split(" ");
+
+/** A draft, and the bytes of its pieces that had to be fetched. */
+export type Begun = [Draft, Map<string, Blob>];
+
+function blank(identity: Identity, isPlain: boolean, text = ""): Draft {
+  const signature = signatureHtml(identity);
+  return {
+    id: randomId(), accountId: ownAccount(), messageId: `${randomId()}@${identity.email.split("@").at(-1)}`, version: 0, saved: 0,
+    ...writerOf(identity), to: [], cc: [], bcc: identity.bcc ?? [], typed: {}, subject: "", pieces: [], isPlain,
+    body: isPlain ? text + signatureText(identity) : linesOf(text) + (signature && `${linesOf("")}<div data-signature="">${signature}</div>`),
+  };
+}
+
+export async function begin(wish: Exclude<Wish, { kind: "kept" }>): Promise<Begun> {
+  if (wish.kind === "new" || wish.kind === "mailto") {
+    const { to = [], cc = [], bcc = [], subject = "", text } = wish.kind === "mailto" ? readMailto(wish.url) : { cc: [], bcc: [], ...wish };
+    const draft = blank((await identities())[0], preferences().plainText, text);
+    return [{ ...draft, to, cc, bcc: distinct([...bcc, ...draft.bcc]), subject }, new Map()];
+  }
+  const isDraft = wish.kind === "draft";
+  const asked = { accountId: wish.accountId, ids: [wish.emailId], properties: [...PROPERTIES, isDraft ? "bodyValues" : "quotedHtml"], fetchAllBodyValues: isDraft };
+  const got = call<Got<Source>>("Email/get", asked).catch((error: unknown) => (isPassing(error) && /reply|all/.test(wish.kind) ? asKept(wish, error) : Promise.reject(error)));
+  const [{ accountId, list: [source], state }, all] = await Promise.all([got, identities()]);
+  if (!source) throw problemOf({ type: "notFound" });
+  const identity = await identityFor(source, accountId, all, isDraft);
+  const draft = isDraft ? reopened(source, identity) : answer(wish.kind, source, identity, all);
+  if (isDraft) Object.assign(draft, { accountId, emailId: wish.emailId });
+  if (!state) draft.answers = { accountId, emailId: wish.emailId };
+  const keyword = wish.kind === "forward" ? "$forwarded" : "$answered";
+  if (!isDraft && !source.keywords[keyword]) draft.source = { accountId, emailId: wish.emailId, keyword };
+  return [draft, await takePieces(draft, source, accountId, isDraft || wish.kind === "forward")];
+}
+
+/** Without the node, a message is answered as this browser has kept it for reading. */
+async function asKept({ accountId: id, emailId }: { accountId: string; emailId: string }, error: unknown): Promise<Got<Source>> {
+  const accountId = id === ME ? ownAccount() : id;
+  const header = accountOf(accountId).toldEmail(emailId);
+  const details = queries.getQueryData<Details>(["email-details", accountId, emailId]);
+  if (!header || !details) throw error;
+  const view = await globalThis.caches?.match(viewAddress(accountId, emailId), { ignoreSearch: true });
+  const source = { ...header, replyTo: details.replyTo, attachments: [], htmlBody: [], quotedHtml: (await view?.text()) ?? "" };
+  return { accountId, state: "", list: [source as unknown as Source], notFound: [] };
+}
+
+/** The one that wrote the message, or else got it. In somebody else's mailbox that is theirs. */
+async function identityFor(source: Source, accountId: string, all: Identity[], isDraft: boolean): Promise<Identity> {
+  const among = (people: (Address | undefined)[] | null, some = all) => some.find((one) => people?.some((other) => other && isSame(one, other)));
+  const owner = accountId === ownAccount() ? undefined : (await jmapSession().catch(() => undefined))?.accounts[accountId]?.name;
+  const named = [...(source.to ?? []), ...(source.cc ?? []), { email: source["header:Delivered-To:asText"] ?? "" }];
+  const own = all.filter((one) => one.isOwn);
+  const author = source.from?.[0];
+  const wrote = all.find((one) => author && isSame(one, author) && one.name === author.name) ?? among([author]);
+  // of mail between a boss and his deputy, the deputy is the one who got it
+  return (isDraft ? wrote : undefined) ?? among([{ email: owner ?? "" }]) ?? among(named, own) ?? (wrote?.isOwn ? wrote : undefined) ?? among(named) ?? all[0];
+}
+
+function reopened(source: Source, identity: Identity): Draft {
+  const isPlain = !source.htmlBody.some(({ type }) => type === "text/html");
+  const value = ({ partId, type }: Part) => {
+    const text = source.bodyValues?.[partId]?.value ?? "";
+    return isPlain || type === "text/html" ? text : text && linesOf(text);
+  };
+  const body = (isPlain ? source.textBody : source.htmlBody).map(value).join("");
+  const draft = blank(identity, isPlain);
+  return {
+    ...draft, to: source.to ?? [], cc: source.cc ?? [], bcc: source.bcc ?? [], replyTo: source.replyTo ?? draft.replyTo, subject: source.subject ?? "",
+    inReplyTo: source.inReplyTo ?? undefined, references: source.references ?? undefined, messageId: source.messageId?.[0] ?? draft.messageId,
+    body: isPlain ? body : htmlOf(cleaned(body)),
+  };
+}
+
+function answer(kind: string, source: Source, identity: Identity, all: Identity[]): Draft {
+  const draft = blank(identity, preferences().plainText);
+  const [from, to, cc] = [source.from ?? [], source.to ?? [], source.cc ?? []];
+  const [subject, time] = [source.subject ?? "", longTime(source.sentAt ?? source.receivedAt)];
+  const names = (people: Address[]) => people.map(written).join(", ");
+  const quoted = htmlOf(cleaned(source.quotedHtml ?? ""));
+  draft.references = following(source).references;
+  if (kind === "forward") {
+    const fields = [[t("From"), names(from)], [t("Date"), time], [t("Subject"), subject], [t("To"), names(to)], [t("Cc"), names(cc)]];
+    const head = ["", `----- ${t("Forwarded message")} -----`, ...fields.filter(([, value]) => value).map((pair) => pair.join(": ")), ""].join("\n");
+    draft.subject = /^(fwd?|wg):/i.test(subject) ? subject : `Fwd: ${subject}`;
+    draft.body += draft.isPlain ? `\n${head}\n${textOf(quoted)}` : `<div data-quoted="">${linesOf(head)}${quoted}</div>`;
+    return draft;
+  }
+  const isMine = (one: Address) => all.some((own) => (own.isOwn || own === identity) && isSame(own, one));
+  const others = (people: Address[]) => people.filter((one) => !isMine(one));
+  // who answers a message of their own goes on writing to the same people
+  const first = from.some(isMine) && to.length > 0 ? to : source.replyTo?.length ? source.replyTo : from;
+  draft.to = distinct(others(first).length > 0 ? others(first) : first);
+  if (kind === "all") draft.cc = distinct([...draft.to, ...others([...to, ...cc])]).slice(draft.to.length);
+  draft.subject = `Re: ${subject.replace(/^((re|aw):\s*)+/i, "")}`;
+  draft.inReplyTo = following(source).inReplyTo;
+  const line = t("On {time}, {name} wrote:", { time, name: names(from) });
+  draft.body += draft.isPlain
+    ? `\n\n${line}\n${quotedText(textOf(quoted))}`
+    : `${linesOf("")}<div data-quoted=""><div dir="auto">${escaped(line)}</div><blockquote type="cite">${quoted}</blockquote></div>`;
+  return draft;
+}
+
+/** A part is a picture of the text if the text names it, whatever it says of itself. Blobs belong to an account, so those of another are fetched. */
+async function takePieces(draft: Draft, source: Source, accountId: string, withFiles: boolean): Promise<Map<string, Blob>> {
+  const bytes = new Map<string, Blob>();
+  const parts = [...source.attachments, ...source.htmlBody.filter(({ type }) => !type.startsWith("text/"))];
+  const take = async ({ blobId, name, type, size, cid }: Part): Promise<Piece[]> => {
+    const isNamed = !!cid && !draft.isPlain && draft.body.includes(`data-cid="${cid}"`);
+    if (!isNamed && !withFiles) return [];
+    const piece = { key: randomId(), name: name ?? t("attachment"), type, size, cid: isNamed ? cid : undefined, blobId: accountId === draft.accountId ? blobId : undefined };
+    if (isNamed || !piece.blobId) {
+      const fetched = await (await ask(downloadAddress(accountId, blobId, piece.name, type))).blob();
+      // browsers know a picture by its bytes
+      bytes.set(piece.key, fetched.slice(0, fetched.size, isNamed && !isPicture(type) ? "image/png" : type));
+    }
+    return [piece];
+  };
+  draft.pieces = (await Promise.all([...new Map(parts.map((part) => [part.blobId, part])).values()].map(take))).flat();
+  return bytes;
+}

@@ -1,0 +1,85 @@
+// The editors that are open: one in front, the others as tabs beside it.
+import "./compose.css";
+
+import { useEffect, useState } from "react";
+
+import { t } from "../../shared/language";
+import { complain } from "../notices";
+import { begin } from "./begin";
+import { Editor } from "./editor";
+import { claim, keptBytes, keptDraft, keptIds } from "./keep";
+import { closeEditor, compose, KEPT, useEditors, type Wish } from "./open";
+import { Writing, writings } from "./writing";
+
+/** Takes up what a tab has left that is no more. */
+async function restore() {
+  const ids = await keptIds();
+  if (ids.length === 0 && writings.size === 0) localStorage.removeItem(KEPT);
+  for (const id of ids.filter((id) => !writings.has(id))) {
+    const release = await claim(id);
+    const draft = release && (await keptDraft(id));
+    if (!draft) {
+      release?.();
+      continue;
+    }
+    const pairs = await Promise.all(draft.pieces.map(async ({ key }) => [key, await keptBytes(id, key)] as const));
+    const writing = new Writing(draft, new Map(pairs.filter((pair): pair is [string, Blob] => !!pair[1])), release);
+    writing.isKept = true;
+    if (!draft.end) compose({ kind: "kept", id });
+    if (!draft.sending) writing.saveIn(0);
+  }
+}
+
+const restored = restore().catch(() => undefined);
+/** The editor of each draft. */
+const editors = new Map<Writing, number>();
+
+async function writingFor(wish: Wish): Promise<Writing | undefined> {
+  if (wish.kind === "kept") return writings.get(wish.id);
+  await restored;
+  const isIt = ({ draft }: Writing) => wish.kind === "draft" && draft.emailId === wish.emailId && [draft.accountId, "me"].includes(wish.accountId);
+  const known = [...writings.values()].find(isIt);
+  if (known) return known;
+  const [draft, bytes] = await begin(wish);
+  return new Writing(draft, bytes, await claim(draft.id));
+}
+
+function Opening({ id, wish, isInFront, show }: { id: number; wish: Wish; isInFront: boolean; show: (id: number) => void }) {
+  const [writing, setWriting] = useState<Writing>();
+  const [opener] = useState(document.activeElement);
+  useEffect(() => {
+    const opened = (found: Writing | undefined) => {
+      const other = found && editors.get(found);
+      if (!found || other) closeEditor(id);
+      if (other) show(other);
+      if (!found || other) return;
+      editors.set(found, id);
+      if (found.draft.end) void found.note({ end: undefined });
+      setWriting(found);
+    };
+    writingFor(wish).then(opened, (error: unknown) => {
+      closeEditor(id);
+      complain(error);
+    });
+  }, [id, wish, show]);
+  if (!writing) return <div className="compose-tab" role="status">{t("Opening…")}</div>;
+  const done = () => {
+    const hasFocus = document.activeElement === document.body || document.activeElement?.closest(".compose");
+    editors.delete(writing);
+    closeEditor(id);
+    if (hasFocus) (opener instanceof HTMLElement && opener.isConnected && opener !== document.body ? opener : document.querySelector("main"))?.focus();
+  };
+  return <Editor writing={writing} isInFront={isInFront} show={(is) => show(is ? id : 0)} done={done} />;
+}
+
+export default function Desk() {
+  const all = useEditors();
+  const newest = all.at(-1)?.id ?? 0;
+  const [front, setFront] = useState(newest);
+  const [seen, setSeen] = useState(newest);
+  if (newest > seen) {
+    setSeen(newest);
+    setFront(newest);
+  }
+  return <div className="compose-desk">{all.map(({ id, wish }) => <Opening key={id} id={id} wish={wish} isInFront={id === front} show={setFront} />)}</div>;
+}

@@ -1,0 +1,277 @@
+// The window in which a message is written.
+import { Button, Menu } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { type KeyboardEvent, useEffect, useId, useRef, useState, useSyncExternalStore } from "react";
+import type Squire from "squire-rte";
+
+import { Problem } from "../../shared/api/client";
+import { locale, t } from "../../shared/language";
+import { sizeOf } from "../inbox/words";
+import { useJmapSession } from "../jmap/session";
+import { notify } from "../notices";
+import { timeZone } from "../preferences";
+import { linkTo } from "../shell/address";
+import { Icon, Tool } from "../shell/icon";
+import { distinct, isSame, readAddresses, written } from "./addresses";
+import { Body } from "./body";
+import { doubt, mistake, tooLarge } from "./checks";
+import { type Field, FIELDS, filesOf, usedPieces } from "./draft";
+import { cleaned, isPicture, linesOf, textOf } from "./html";
+import { claim } from "./keep";
+import { Later, usualTimes } from "./later";
+import { compose } from "./open";
+import { Recipients } from "./recipients";
+import { choose, insertPicture, Lines } from "./rich";
+import { carryOn, send } from "./sending";
+import { IDENTITIES, type Identity, signatureHtml, signatureText, writerOf } from "./writers";
+import { mayWorkLater, Writing } from "./writing";
+
+/** The signature and the hidden copies go with the identity. */
+function writeAs(writing: Writing, squire: Squire | null, before: Identity | undefined, next: Identity) {
+  const { bcc, body, isPlain } = writing.draft;
+  writing.change({ ...writerOf(next), bcc: distinct([...bcc.filter((one) => !before?.bcc?.some((old) => isSame(old, one))), ...(next.bcc ?? [])]) });
+  if (isPlain) {
+    const old = before ? signatureText(before) : "";
+    const at = old ? body.indexOf(old) : body.search(/\n\n.*\n>|\n\n----- |$/);
+    if (at >= 0) writing.change({ body: body.slice(0, at) + signatureText(next) + body.slice(at + old.length) });
+  } else if (squire) {
+    const root = squire.saveUndoState().getRoot();
+    const [old, html] = [root.querySelector(":scope > [data-signature]"), signatureHtml(next)];
+    root.insertBefore(cleaned(html && `${old ? "" : linesOf("")}<div data-signature="">${html}</div>`), old ?? root.querySelector(":scope > [data-quoted]"));
+    old?.remove();
+  }
+}
+
+function togglePlain(writing: Writing) {
+  const { isPlain, body } = writing.draft;
+  // the pictures of the text go along as files
+  const pieces = usedPieces(writing.draft).map((piece) => ({ ...piece, cid: undefined }));
+  writing.change({ isPlain: !isPlain, body: isPlain ? linesOf(body) : textOf(body), pieces });
+}
+
+function discard(writing: Writing) {
+  const { draft, bytes } = writing;
+  if (draft.version === 0 && !draft.emailId) return writing.close("discarded");
+  // files that only the node has would go with it
+  if (draft.pieces.some(({ key }) => !bytes.has(key))) notify({ text: t("The draft is discarded.") });
+  else {
+    const undo = async () => {
+      const id = `${draft.id}+`;
+      const anew = { id, messageId: `x${draft.messageId}`, emailId: undefined, pieces: draft.pieces.map((piece) => ({ ...piece, blobId: undefined })) };
+      new Writing({ ...draft, ...anew }, bytes, await claim(id)).change({});
+      compose({ kind: "kept", id });
+    };
+    notify({ text: t("The draft is discarded."), undo });
+  }
+  writing.close("discarded");
+}
+
+function statusOf({ draft, trouble, isSaved, isKept }: Writing): string {
+  const isAway = !!trouble && mayWorkLater(trouble);
+  if (draft.sending) return isAway ? t("No answer yet. It is sent as soon as the server can be reached.") : t("Sending…");
+  if (isAway) return isKept ? t("Kept in this browser") : t("Not saved: keep this page open");
+  return draft.emailId && isSaved ? t("Saved") : "";
+}
+
+export function Editor({ writing, isInFront, show, done }: { writing: Writing; isInFront: boolean; show: (is: boolean) => void; done: () => void }) {
+  useSyncExternalStore(writing.subscribe, () => writing.shown);
+  const { draft, trouble } = writing;
+  const id = useId();
+  const squire = useRef<Squire>(null);
+  const session = useJmapSession();
+  const all = useQuery(IDENTITIES).data ?? [];
+  // a draft in somebody else's mailbox goes in their name
+  const writers = session?.accounts[draft.accountId]?.isPersonal === false ? all.filter(({ id }) => id === draft.identityId) : all;
+  const [hasRecipients] = useState(draft.to.length > 0);
+  const [opened, setOpened] = useState<Field[]>(["to"]);
+  const [isLarge, setLarge] = useState(false);
+  const [complaint, setComplaint] = useState<string>();
+  const [question, setQuestion] = useState<{ text: string; yes: string; run: () => void } | "later">();
+  /** Plain text is drawn anew when something else than typing has changed it. */
+  const [round, setRound] = useState(0);
+  const isSending = !!draft.sending;
+
+  const latest = useRef({ done, show });
+  latest.current = { done, show };
+  useEffect(() => {
+    if (isSending) void carryOn(writing).then((hasGone) => (hasGone ? latest.current.done() : latest.current.show(true)));
+  }, [isSending, writing]);
+
+  const take = (files: File[], intoText = false) => {
+    const why = tooLarge(writing.draft, files, session);
+    setComplaint(why);
+    for (const file of why || writing.draft.sending ? [] : files) {
+      if (intoText && squire.current && !writing.draft.isPlain && isPicture(file.type)) void insertPicture(squire.current, file);
+      else writing.add(file, file.name);
+    }
+  };
+  useEffect(() => {
+    if (!isInFront) return undefined;
+    const over = (event: DragEvent) => {
+      if (!event.dataTransfer?.types.includes("Files")) return;
+      event.preventDefault();
+      event.stopPropagation();
+      if (event.type === "drop") take([...event.dataTransfer.files], !!(event.target as Element).closest(".compose-text"));
+    };
+    const stop = new AbortController();
+    for (const name of ["dragover", "drop"] as const) addEventListener(name, over, { capture: true, signal: stop.signal });
+    return () => stop.abort();
+  });
+
+  const takeTyped = () => {
+    const fields = FIELDS.filter((field) => writing.draft.typed[field]?.trim());
+    const whole = fields.map((field) => [field, distinct([...writing.draft[field], ...readAddresses(writing.draft.typed[field]!)])]);
+    if (fields.length > 0) writing.change({ ...Object.fromEntries(whole), typed: {} });
+  };
+  const go = (at?: Date) => {
+    if (writing.draft.sending) return;
+    takeTyped();
+    const [why, text] = [mistake(writing.draft), doubt(writing.draft)];
+    setComplaint(why);
+    setQuestion(!why && text ? { text, yes: t("Send anyway"), run: () => send(writing, at) } : undefined);
+    if (!why && !text) send(writing, at);
+  };
+  const close = () => {
+    if (isSending) return show(false);
+    // it would wait where nobody sees it
+    if (trouble && !mayWorkLater(trouble) && !writing.isSaved) return show(false);
+    takeTyped();
+    if (writing.draft.version > 0) notify({ text: trouble ? t("The draft is saved as soon as the server can be reached.") : t("The message is in Drafts.") });
+    writing.close("closed");
+    done();
+  };
+  const answer = (run?: () => void) => {
+    setQuestion(undefined);
+    document.getElementById(id)?.querySelector<HTMLElement>(".compose-text")?.focus();
+    run?.();
+  };
+  const onKeyDown = (event: KeyboardEvent) => {
+    if (event.key !== "Escape" || event.defaultPrevented || (event.target as Element).closest('[role="menu"]')) return;
+    event.preventDefault();
+    if (question) answer();
+    else close();
+  };
+  const onKeyDownCapture = (event: KeyboardEvent) => {
+    if (!(event.ctrlKey || event.metaKey) || event.altKey || (event.key !== "Enter" && event.key !== "s")) return;
+    event.preventDefault();
+    event.stopPropagation();
+    if (event.key === "s") writing.saveIn(0);
+    else if (!event.repeat) go();
+  };
+
+  const title = draft.subject.trim() || t("New message");
+  const labels = { to: t("To"), cc: t("Cc"), bcc: t("Bcc") };
+  const isShown = (field: Field) => opened.includes(field) || draft[field].length > 0 || !!draft.typed[field];
+  const refusal = complaint ?? (trouble instanceof Problem && !mayWorkLater(trouble) ? `${trouble.message} ${trouble.remedy}` : undefined);
+  const plain = () => (draft.isPlain ? togglePlain(writing) : setQuestion({ text: t("Plain text has no formatting, and pictures become attachments."), yes: t("Go on"), run: () => togglePlain(writing) }));
+  return (
+    <>
+      {!isInFront && <button type="button" className="compose-tab" dir="auto" onClick={() => show(true)}>{title}</button>}
+      <section id={id} className="compose" role="dialog" aria-label={title} hidden={!isInFront} data-large={isLarge || undefined} onKeyDown={onKeyDown} onKeyDownCapture={onKeyDownCapture}>
+        <div className="compose-head">
+          <h2 dir="auto">{title}</h2>
+          <Tool icon="down" label={t("Put aside")} onClick={() => show(false)} />
+          <button type="button" className="shell-tool compose-wide" aria-label={t("Large window")} title={t("Large window")} aria-pressed={isLarge} onClick={() => setLarge(!isLarge)}>
+            <Lines d="M14 5h5v5M19 5l-6 6M10 19H5v-5M5 19l6-6" />
+          </button>
+          <Tool icon="close" label={t("Save and close")} keys="Esc" onClick={close} />
+        </div>
+        <fieldset disabled={isSending}>
+          {writers.length > 1 && (
+            <div className="compose-row">
+              <label htmlFor={`${id}-from`}>{t("From")}</label>
+              <select id={`${id}-from`} value={draft.identityId} onChange={(event) => {
+                writeAs(writing, squire.current, all.find(({ id }) => id === draft.identityId), all.find(({ id }) => id === event.currentTarget.value)!);
+                if (draft.isPlain) setRound(round + 1);
+              }}>
+                {!writers.some(({ id }) => id === draft.identityId) && <option value={draft.identityId} disabled>{written(draft.from)}</option>}
+                {writers.map((one) => <option key={one.id} value={one.id}>{written(one)}</option>)}
+              </select>
+            </div>
+          )}
+          {FIELDS.filter(isShown).map((field) => (
+            <Recipients key={field} label={labels[field]} people={draft[field]} typed={draft.typed[field] ?? ""} autoFocus={field === "to" ? !hasRecipients : opened.includes(field)}
+              type={(text) => {
+                setOpened(distinctFields(opened, field));
+                void writing.note({ typed: { ...writing.draft.typed, [field]: text } });
+              }}
+              change={(people, text) => {
+                setOpened(distinctFields(opened, field));
+                writing.change({ [field]: people, typed: { ...writing.draft.typed, [field]: text } });
+              }}>
+              {field === "to" && FIELDS.filter((other) => !isShown(other)).map((other) => (
+                <button key={other} type="button" className="compose-more" onClick={() => setOpened([...opened, other])}>{labels[other]}</button>
+              ))}
+            </Recipients>
+          ))}
+          <div className="compose-row">
+            <label htmlFor={`${id}-subject`}>{t("Subject")}</label>
+            <input id={`${id}-subject`} dir="auto" autoComplete="off" value={draft.subject} onChange={(event) => writing.change({ subject: event.currentTarget.value })} />
+          </div>
+          <Body key={`${draft.isPlain}${round}`} writing={writing} squire={squire} take={take} hasFocus={hasRecipients && round === 0} />
+          <Files writing={writing} />
+        </fieldset>
+        {refusal && <p className="compose-bar" data-wrong role="alert">{refusal}</p>}
+        {question === "later" && <Later done={(at) => answer(at && (() => go(at)))} />}
+        {question && question !== "later" && (
+          <div className="compose-bar" role="alertdialog" aria-label={question.text}>
+            <span>{question.text}</span>
+            <button type="button" className="shell-button" onClick={() => answer(question.run)}>{question.yes}</button>
+            <button type="button" className="shell-button" autoFocus onClick={() => answer()}>{t("Keep writing")}</button>
+          </div>
+        )}
+        <div className="compose-foot">
+          <Button.Group>
+            <Button disabled={isSending} title={`${t("Send")} (${t("Ctrl+Enter")})`} onClick={() => go()}>{t("Send")}</Button>
+            <Menu position="top-start" shadow="md" returnFocus={false} withInitialFocusPlaceholder={false}>
+              <Menu.Target><Button disabled={isSending} px={6} aria-label={t("Send later")} title={t("Send later")}><Icon name="up" size={18} /></Button></Menu.Target>
+              <Menu.Dropdown>
+                {usualTimes().map((at) => (
+                  <Menu.Item key={at.getTime()} onClick={() => go(at)}>
+                    {at.toLocaleString(locale, { weekday: "long", day: "numeric", month: "short", hour: "numeric", minute: "2-digit", timeZone: timeZone() })}
+                  </Menu.Item>
+                ))}
+                <Menu.Item onClick={() => setQuestion("later")}>{t("Another time…")}</Menu.Item>
+                <Menu.Divider />
+                <Menu.Item component="a" {...linkTo("/settings/waiting")}>{t("Waiting messages")}</Menu.Item>
+              </Menu.Dropdown>
+            </Menu>
+          </Button.Group>
+          <Tool icon="clip" label={t("Attach files")} disabled={isSending} onClick={() => choose(take)} />
+          <button type="button" className="shell-tool" aria-label={t("Plain text")} title={t("Plain text")} aria-pressed={draft.isPlain} disabled={isSending} onClick={plain}>
+            <Lines d="M5 7h14M5 12h14M5 17h8" />
+          </button>
+          <span role="status">{statusOf(writing)}</span>
+          {isSending && !draft.sending?.submitted && (!!trouble || writing.progress.size > 0) && (
+            <button type="button" className="shell-button" onClick={() => void writing.note({ sending: undefined }).then(() => writing.saveIn(0))}>{t("Keep writing")}</button>
+          )}
+          <Tool icon="trash" label={t("Discard")} disabled={isSending} onClick={() => {
+            const run = () => [discard(writing), done()];
+            const isFinal = draft.pieces.some(({ key }) => !writing.bytes.has(key)) && !!draft.emailId;
+            if (isFinal) setQuestion({ text: t("The draft and its attachments are removed for good."), yes: t("Discard"), run });
+            else run();
+          }} />
+        </div>
+      </section>
+    </>
+  );
+}
+
+const distinctFields = (all: Field[], field: Field) => (all.includes(field) ? all : [...all, field]);
+
+function Files({ writing }: { writing: Writing }) {
+  const files = filesOf(writing.draft);
+  if (files.length === 0) return null;
+  return (
+    <ul className="compose-files" aria-label={t("Attachments")}>
+      {files.map(({ key, name, size }) => (
+        <li key={key}>
+          <Icon name="clip" size={16} />
+          <span dir="auto" title={name}>{name}</span>
+          {writing.progress.has(key) ? <progress aria-label={name} value={writing.progress.get(key)} /> : <small>{sizeOf(size)}</small>}
+          <Tool icon="close" label={t("Remove {name}", { name })} onClick={() => writing.remove(key)} />
+        </li>
+      ))}
+    </ul>
+  );
+}

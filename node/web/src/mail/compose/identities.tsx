@@ -1,0 +1,110 @@
+// Settings: names, addresses and signatures.
+import "./compose.css";
+
+import { Alert, Button, Group, Paper, SimpleGrid, Stack, Text, TextInput, Title } from "@mantine/core";
+import { useMutation, useQuery } from "@tanstack/react-query";
+import { type FormEvent, useRef, useState } from "react";
+import type Squire from "squire-rte";
+
+import { Problem } from "../../shared/api/client";
+import { t } from "../../shared/language";
+import { Page } from "../../shared/parts/page";
+import { set } from "../jmap/client";
+import { complain, notify } from "../notices";
+import { queries } from "../queries";
+import { isAddress, readAddresses, written } from "./addresses";
+import { cleaned, htmlOf, isPicture, textOf } from "./html";
+import { insertPicture, Rich } from "./rich";
+import { IDENTITIES, type Identity, signatureHtml } from "./writers";
+
+/** Bytes of a signature that the node takes. */
+const LARGEST = 48 * 1024;
+
+const reload = () => queries.invalidateQueries({ queryKey: IDENTITIES.queryKey });
+
+export default function IdentitiesPage() {
+  const { data: all, error } = useQuery(IDENTITIES);
+  const [edited, setEdited] = useState<string>();
+  const remove = (id: string) => set("Identity", { destroy: [id] }).then(reload, complain);
+  return (
+    <Page title={t("Senders and signatures")} about={t("The names and addresses that you write with, each with a signature of its own.")}>
+      {error && <Alert color="red">{error.message}</Alert>}
+      {all?.map((one) => (
+        <Paper key={one.id} withBorder p="md">
+          <Stack>
+            <Group justify="space-between" align="start">
+              <div>
+                <Title order={2} size="h5" dir="auto" className="wrap">{one.name}</Title>
+                <Text size="sm" c="dimmed" className="wrap">{one.email}</Text>
+              </div>
+              {edited !== one.id && (
+                <Group gap="xs">
+                  {one.mayDelete && <Button variant="default" size="xs" aria-label={t("Remove {name}", { name: written(one) })} onClick={() => void remove(one.id)}>{t("Remove")}</Button>}
+                  <Button variant="default" size="xs" aria-label={t("Change {name}", { name: written(one) })} onClick={() => setEdited(one.id)}>{t("Change")}</Button>
+                </Group>
+              )}
+            </Group>
+            {edited === one.id
+              ? <Form identity={one} done={() => setEdited(undefined)} />
+              : <Text size="sm" className="pre" dir="auto">{one.textSignature || textOf(one.htmlSignature) || t("No signature")}</Text>}
+          </Stack>
+        </Paper>
+      ))}
+      {all?.[0] && (edited === ""
+        ? <Paper withBorder p="md"><Form identity={{ ...all[0], id: "" }} done={() => setEdited(undefined)} /></Paper>
+        : <Group><Button variant="default" onClick={() => setEdited("")}>{t("Add a sender")}</Button></Group>)}
+    </Page>
+  );
+}
+
+function Form({ identity, done }: { identity: Identity; done: () => void }) {
+  const squire = useRef<Squire>(null);
+  const [isTouched, setTouched] = useState(!identity.id);
+  const save = useMutation({
+    mutationFn: async (form: FormData) => {
+      const people = (name: string) => {
+        const all = readAddresses(String(form.get(name)));
+        const wrong = all.find(({ email }) => !isAddress(email));
+        if (wrong) throw new Problem(400, "invalid", t("“{text}” is not an address. Correct it or remove it.", { text: wrong.email }));
+        return all.length > 0 ? all : null;
+      };
+      const html = htmlOf(cleaned(squire.current!.getHTML()));
+      if (new Blob([html]).size > LARGEST) throw new Problem(400, "tooLarge", t("The signature is too large. Take a smaller picture, of 30 kB at most."));
+      const textSignature = textOf(html).trim();
+      // one that was not touched goes on following the company's
+      const signature = isTouched && { textSignature, htmlSignature: textSignature || html.includes("<img") ? html : "" };
+      const values = { name: form.get("name"), replyTo: people("replyTo"), bcc: people("bcc"), ...signature };
+      await set("Identity", identity.id ? { update: { [identity.id]: values } } : { create: { it: { ...values, email: String(form.get("email")).trim() } } });
+      await reload();
+    },
+    onSuccess: () => [notify({ text: t("Saved") }), done()],
+  });
+  const onSubmit = (event: FormEvent<HTMLFormElement>) => {
+    event.preventDefault();
+    save.mutate(new FormData(event.currentTarget));
+  };
+  return (
+    <form onSubmit={onSubmit}>
+      <Stack>
+        <SimpleGrid cols={{ base: 1, sm: 2 }}>
+          <TextInput name="name" label={t("Name")} defaultValue={identity.name} dir="auto" maxLength={100} autoFocus />
+          <TextInput name="email" label={t("Address")} defaultValue={identity.email} readOnly={!!identity.id} required={!identity.id} />
+          <TextInput name="replyTo" label={t("Answers go to")} defaultValue={identity.replyTo?.map(written).join(", ")} />
+          <TextInput name="bcc" label={t("Always a hidden copy to")} defaultValue={identity.bcc?.map(written).join(", ")} />
+        </SimpleGrid>
+        <div>
+          <Text size="sm" fw={600} mb={2} aria-hidden>{t("Signature")}</Text>
+          <div className="compose-signature">
+            <Rich label={t("Signature")} html={signatureHtml(identity)} ready={(editor) => (squire.current = editor)} change={() => setTouched(true)}
+              take={(files) => files.filter(({ type }) => isPicture(type)).forEach((file) => void insertPicture(squire.current!, file))} />
+          </div>
+        </div>
+        {save.error && <Alert color="red">{save.error.message}</Alert>}
+        <Group>
+          <Button type="submit" loading={save.isPending}>{t("Save")}</Button>
+          <Button variant="default" onClick={done}>{t("Cancel")}</Button>
+        </Group>
+      </Stack>
+    </form>
+  );
+}

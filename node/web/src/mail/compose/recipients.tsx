@@ -1,0 +1,101 @@
+// A field of addresses that completes colleagues and contacts.
+import { useQuery } from "@tanstack/react-query";
+import { type KeyboardEvent, type ReactNode, useEffect, useId, useRef, useState } from "react";
+
+import { t } from "../../shared/language";
+import { from, type Got, settled } from "../jmap/client";
+import { Avatar } from "../shell/avatar";
+import { Icon } from "../shell/icon";
+import { distinct, isAddress, isSame, readAddresses, written } from "./addresses";
+import type { Address } from "./open";
+
+const MOST = 8;
+
+interface Card { name?: { full?: string; components?: { value: string }[] }; emails?: Record<string, { address: string }> }
+
+async function matching(text: string, signal: AbortSignal): Promise<Address[]> {
+  const [, cards, , people] = (await settled([
+    ["ContactCard/query", { filter: { text }, limit: MOST }],
+    ["ContactCard/get", { "#ids": from(0, "ContactCard/query", "/ids"), properties: ["name", "emails"] }],
+    ["Principal/query", { filter: { text }, limit: MOST }],
+    ["Principal/get", { "#ids": from(2, "Principal/query", "/ids"), properties: ["name", "email"] }],
+  ], { signal })) as [unknown, Partial<Got<Card>>, unknown, Partial<Got<Address>>];
+  const ofCard = ({ name, emails }: Card) => Object.values(emails ?? {}).map(({ address }) => ({ name: name?.full ?? name?.components?.map(({ value }) => value).join(" "), email: address }));
+  const all = [...(people.list ?? []).map(({ name, email }) => ({ name, email })), ...(cards.list ?? []).flatMap(ofCard)].filter(({ email }) => email);
+  const begins = (one: Address) => Number(` ${one.name} ${one.email}`.toLowerCase().includes(` ${text.toLowerCase()}`));
+  return distinct(all).sort((one, other) => begins(other) - begins(one));
+}
+
+interface Props { label: string; people: Address[]; typed: string; change: (people: Address[], typed: string) => void; type: (typed: string) => void; autoFocus?: boolean; children?: ReactNode }
+
+export function Recipients({ label, people, typed, change, type, autoFocus, children }: Props) {
+  const id = useId();
+  const input = useRef<HTMLInputElement>(null);
+  const [asked, setAsked] = useState("");
+  const [chosen, setChosen] = useState(0);
+  const text = typed.trim();
+  useEffect(() => {
+    const timer = setTimeout(() => setAsked(document.activeElement === input.current ? text : ""), 120);
+    return () => clearTimeout(timer);
+  }, [text]);
+  const { data } = useQuery({ queryKey: ["recipients", asked], queryFn: ({ signal }) => matching(asked, signal), enabled: !!asked, placeholderData: (before) => before });
+  // what was found for fewer letters must not be taken for these, nor somebody else for a whole address
+  const fits = (one: Address) => (isAddress(text) ? isSame(one, { email: text }) : asked === text || written(one).toLowerCase().includes(text.toLowerCase()));
+  const offered = text && asked ? (data ?? []).filter((one) => fits(one) && !people.some((other) => isSame(one, other))).slice(0, MOST) : [];
+  const active = Math.min(chosen, offered.length - 1);
+  const add = (more: Address[]) => {
+    change(distinct([...people, ...more]), "");
+    setChosen(0);
+    setAsked("");
+  };
+  const edit = (one: Address) => {
+    change(distinct([...people.filter((other) => other !== one), ...readAddresses(typed)]), written(one));
+    input.current?.focus();
+  };
+  const onKeyDown = (event: KeyboardEvent) => {
+    const { key } = event;
+    const isInQuotes = typed.split('"').length % 2 === 0;
+    if (event.nativeEvent.isComposing) return;
+    if (offered.length > 0 && (key === "ArrowDown" || key === "ArrowUp")) setChosen((active + offered.length + (key === "ArrowDown" ? 1 : -1)) % offered.length);
+    else if (offered.length > 0 && (key === "Enter" || (key === "Tab" && !event.shiftKey && !isAddress(text)))) add([offered[active]]);
+    else if (offered.length > 0 && key === "Escape") setAsked("");
+    else if (key === "Enter" || ((key === ";" || key === ",") && text.includes("@") && !isInQuotes) || (key === " " && isAddress(text))) add(readAddresses(typed));
+    else if (key === "Backspace" && !typed && people.length > 0) edit(people.at(-1)!);
+    else return;
+    event.preventDefault();
+  };
+  return (
+    <div className="compose-row">
+      <label htmlFor={id}>{label}</label>
+      <div className="compose-people">
+        {people.map((one) => (
+          <span key={one.email} className="compose-chip" data-wrong={!isAddress(one.email) || undefined} title={written(one)} onDoubleClick={() => edit(one)}>
+            <span dir="auto">{one.name ? <>{one.name} <small>{one.email}</small></> : one.email}</span>
+            <button type="button" tabIndex={-1} aria-label={t("Remove {name}", { name: one.email })} onClick={() => change(people.filter((other) => other !== one), typed)}>
+              <Icon name="close" size={14} />
+            </button>
+          </span>
+        ))}
+        <input id={id} ref={input} role="combobox" aria-autocomplete="list" aria-expanded={offered.length > 0} aria-controls={`${id}-list`} autoFocus={autoFocus}
+          aria-activedescendant={active >= 0 ? `${id}-${active}` : undefined} aria-description={people.map(written).join(", ") || undefined}
+          autoComplete="off" autoCapitalize="none" spellCheck={false} inputMode="email" dir="auto" value={typed}
+          onChange={(event) => type(event.currentTarget.value)} onKeyDown={onKeyDown} onBlur={() => text && document.hasFocus() && add(readAddresses(typed))}
+          onPaste={(event) => {
+            const pasted = readAddresses(event.clipboardData.getData("text/plain"));
+            if (typed || !pasted.some(({ email }) => isAddress(email))) return;
+            event.preventDefault();
+            add(pasted);
+          }} />
+        <div id={`${id}-list`} className="compose-offers" role="listbox" aria-label={t("Suggestions")} hidden={offered.length === 0} onMouseDown={(event) => event.preventDefault()}>
+          {offered.map((one, at) => (
+            <div key={one.email} id={`${id}-${at}`} role="option" aria-selected={at === active} onClick={() => add([one])}>
+              <Avatar name={one.name ?? ""} address={one.email} />
+              <span dir="auto">{one.name} <small>{one.email}</small></span>
+            </div>
+          ))}
+        </div>
+      </div>
+      {children}
+    </div>
+  );
+}

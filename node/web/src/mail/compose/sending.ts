@@ -1,0 +1,129 @@
+// Sending: repeated until it is known what became of it. The node takes the same email to the same people once.
+import { Problem } from "../../shared/api/client";
+import { t } from "../../shared/language";
+import { longTime } from "../inbox/words";
+import { call, calls, from, type Got, type Queried, type SetAnswer, whole } from "../jmap/client";
+import { notify } from "../notices";
+import { preferences } from "../preferences";
+import { queries } from "../queries";
+import { history } from "../shell/address";
+import { distinct, isSame } from "./addresses";
+import { type Draft, FIELDS } from "./draft";
+import { claim } from "./keep";
+import { compose } from "./open";
+import { identities } from "./writers";
+import { foldersOf, mayWorkLater, patience, pause, Writing } from "./writing";
+
+/** It is held for so many seconds longer than "Undo" is shown: a late click still works. */
+const SLACK = 5;
+/** How often that is tried which nobody waits for long. */
+const TRIES = 4;
+
+export interface Submission { id: string; emailId: string; undoStatus: string; sendAt: string }
+
+async function insisting<T>(work: () => Promise<T>, round = 0): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!mayWorkLater(error) || round >= TRIES) throw error;
+    await pause(round);
+    return insisting(work, round + 1);
+  }
+}
+
+const filed = (folder: string | undefined, isDraft: boolean) => ({ "keywords/$draft": isDraft || null, ...(folder && { mailboxIds: { [folder]: true } }) });
+
+/** A message of somebody who only lets one read it cannot be marked. */
+function mark({ source }: Draft, is: boolean) {
+  if (source) insisting(() => call("Email/set", { accountId: source.accountId, update: { [source.emailId]: { [`keywords/${source.keyword}`]: is || null } } })).catch(() => undefined);
+}
+
+/** What became of an earlier try. */
+async function submissionOf({ accountId, emailId }: Draft): Promise<Submission | undefined> {
+  const [, { list }] = await calls<[Queried, Got<Submission>]>([
+    ["EmailSubmission/query", { accountId, filter: { emailIds: [emailId] } }],
+    ["EmailSubmission/get", { accountId, "#ids": from(0, "EmailSubmission/query", "/ids") }],
+  ], patience());
+  return list.at(-1);
+}
+
+async function submit(writing: Writing): Promise<Submission | undefined> {
+  const { accountId, sending } = writing.draft;
+  if (!sending?.submitted) await writing.save();
+  // the editor was taken back while it was saved
+  if (writing.draft.sending !== sending || !sending) return undefined;
+  const { sent } = (writing.folders ??= await foldersOf(accountId));
+  const { draft } = writing;
+  const earlier = sending.submitted ? await submissionOf(draft) : undefined;
+  if (earlier?.undoStatus === "canceled") throw new Problem(400, "canceled", t("It was called back meanwhile."));
+  if (earlier) {
+    await call("Email/set", { accountId, update: { [earlier.emailId]: filed(sent, false) } }, patience());
+    return earlier;
+  }
+  const identityId = draft.identityId || (await identities()).find((one) => isSame(one, draft.from))?.id;
+  if (writing.draft.sending !== sending) return undefined;
+  const { undoSeconds } = preferences();
+  const parameters = sending.at ? { HOLDUNTIL: sending.at } : undoSeconds > 0 ? { HOLDFOR: String(undoSeconds + SLACK) } : null;
+  const envelope = { mailFrom: { email: draft.from.email, parameters }, rcptTo: distinct(FIELDS.flatMap((field) => draft[field])).map(({ email }) => ({ email })) };
+  await writing.note({ sending: { ...sending, submitted: true } });
+  const create = { it: { identityId, emailId: draft.emailId, envelope } };
+  const answer = await call<SetAnswer<Submission>>("EmailSubmission/set", { accountId, create, onSuccessUpdateEmail: { "#it": filed(sent, false) } }, patience());
+  const unknown = (answer.notCreated?.it as { invalidRecipients?: string[] } | undefined)?.invalidRecipients;
+  if (unknown) {
+    const text = t("Nothing was sent, because these addresses do not take it: {addresses}.", { addresses: unknown.join(", ") });
+    throw new Problem(400, "invalidRecipients", text, `(${answer.notCreated!.it.description})`);
+  }
+  return { ...whole(answer).created!.it, emailId: draft.emailId! };
+}
+
+/** Goes on with a draft that has `sending`. Whether it went; if not, it can be edited again. */
+export async function carryOn(writing: Writing): Promise<boolean> {
+  for (let round = 0; writing.draft.sending; round += 1) {
+    try {
+      const submission = await submit(writing);
+      if (!submission) break;
+      await writing.leave();
+      tellOf(submission, writing);
+      return true;
+    } catch (error) {
+      writing.tell(error);
+      if (mayWorkLater(error)) await pause(round);
+      else await writing.note({ sending: undefined });
+    }
+  }
+  return false;
+}
+
+/** `at`: not before this time. */
+export function send(writing: Writing, at?: Date) {
+  writing.tell(null);
+  // saved anew in any case: its date is that of now
+  void writing.note({ sending: { at: at?.toISOString().replace(/\.\d+/, "") }, version: writing.draft.version + 1 });
+}
+
+/** Fails unless nobody gets the message. It is a draft again afterwards. */
+export async function cancel(accountId: string, { id }: Submission) {
+  const answer = await insisting(async () => {
+    const patch = filed((await foldersOf(accountId)).drafts, true);
+    const asked = { accountId, update: { [id]: { undoStatus: "canceled" } }, onSuccessUpdateEmail: { [id]: patch } };
+    const answer = await call<SetAnswer>("EmailSubmission/set", asked, patience());
+    return answer.notUpdated?.[id]?.type === "cannotUnsend" ? undefined : whole(answer);
+  }).finally(() => void queries.invalidateQueries({ queryKey: ["waiting"] }));
+  if (!answer) throw new Problem(400, "cannotUnsend", t("Too late: the message has gone already."));
+}
+
+function tellOf(submission: Submission, { draft, bytes }: Writing) {
+  mark(draft, true);
+  void queries.invalidateQueries({ queryKey: ["waiting"] });
+  if (submission.undoStatus !== "pending") return void notify({ text: t("The message is sent.") });
+  const undo = async () => {
+    await cancel(draft.accountId, submission);
+    mark(draft, false);
+    const again = new Writing({ ...draft, sending: undefined }, bytes, await claim(draft.id));
+    await again.note({});
+    compose({ kind: "kept", id: draft.id });
+  };
+  if (!draft.sending?.at) return void notify({ text: t("The message is sent."), undo, seconds: preferences().undoSeconds });
+  const action = { label: t("Show all"), run: () => history.push("/settings/waiting") };
+  notify({ text: t("The message goes on {time}.", { time: longTime(submission.sendAt) }), undo, action, seconds: 15 });
+}

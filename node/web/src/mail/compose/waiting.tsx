@@ -1,0 +1,54 @@
+// Messages that the node holds until their time.
+import { Alert, Button, Group, Paper, Text } from "@mantine/core";
+import { useMutation, useQuery } from "@tanstack/react-query";
+
+import { t } from "../../shared/language";
+import { Page } from "../../shared/parts/page";
+import { longTime } from "../inbox/words";
+import { calls, from, type Got, type Queried } from "../jmap/client";
+import { useNews } from "../jmap/news";
+import { accountsWith, jmapSession } from "../jmap/session";
+import { complain } from "../notices";
+import { compose } from "./open";
+import { cancel, type Submission } from "./sending";
+
+type Waiting = Submission & { accountId: string; subject: string; envelope: { rcptTo: { email: string }[] } };
+
+async function allWaiting(): Promise<Waiting[]> {
+  const all: Waiting[] = [];
+  for (const accountId of accountsWith(await jmapSession(), "submission")) {
+    const [, { list }] = await calls<[Queried, Got<Waiting>]>([
+      ["EmailSubmission/query", { accountId, filter: { undoStatus: "pending" } }],
+      ["EmailSubmission/get", { accountId, "#ids": from(0, "EmailSubmission/query", "/ids"), properties: ["emailId", "sendAt", "subject", "envelope"] }],
+    ]);
+    all.push(...list.map((one) => ({ ...one, accountId })));
+  }
+  return all.sort((one, other) => one.sendAt.localeCompare(other.sendAt));
+}
+
+export default function WaitingPage() {
+  const { data: all, error, refetch } = useQuery({ queryKey: ["waiting"], queryFn: allWaiting, staleTime: 0 });
+  useNews(["EmailSubmission"], () => void refetch());
+  const callBack = useMutation({
+    mutationFn: (one: Waiting) => cancel(one.accountId, one),
+    onSuccess: (_, { accountId, emailId }) => compose({ kind: "draft", accountId, emailId }),
+    onError: complain,
+  });
+  return (
+    <Page title={t("Waiting messages")} about={t("The server sends them at their time, also when this computer is off. Deleting one in Sent does not stop it.")}>
+      {error && <Alert color="red">{error.message}</Alert>}
+      {all?.length === 0 && <Text c="dimmed">{t("No message waits.")}</Text>}
+      {all?.map((one) => (
+        <Paper key={one.id} withBorder p="md">
+          <Group justify="space-between">
+            <div className="wrap">
+              <Text fw={600} dir="auto">{one.subject || t("(no subject)")}</Text>
+              <Text size="sm" c="dimmed">{longTime(one.sendAt)} · {one.envelope.rcptTo.map(({ email }) => email).join(", ")}</Text>
+            </div>
+            <Button variant="default" size="xs" aria-description={one.subject} disabled={callBack.isPending} onClick={() => callBack.mutate(one)}>{t("Call back and edit")}</Button>
+          </Group>
+        </Paper>
+      ))}
+    </Page>
+  );
+}

@@ -1,0 +1,231 @@
+// One draft while this tab has it: kept in the browser at once, and at the node by one save after the other. It outlives its editor until
+// the node knows all.
+import { Problem } from "../../shared/api/client";
+import { t } from "../../shared/language";
+import { call, calls, from, type Got, isPassing, type Queried, set, type SetAnswer, whole } from "../jmap/client";
+import { upload } from "../jmap/upload";
+import { beforeSignOff } from "../shell/sign-off";
+import { type Content, type Draft, emailOf, following, type Ids, type Piece, randomId, usedPieces } from "./draft";
+import { forgetDraft, keepBytes, keepDraft } from "./keep";
+
+/** Milliseconds without a change before it is saved, and most that a change waits. */
+const [QUIET, LONGEST] = [2000, 20_000];
+/** How long a node may take to answer before it is asked again. */
+export const patience = () => ({ signal: AbortSignal.timeout(45_000) });
+export const mayWorkLater = (error: unknown) => isPassing(error) || !(error instanceof Problem) || error.code === "serverFail";
+
+/** Waits longer each time, and no longer than until the connection is back. */
+export const pause = (round: number) => new Promise<void>((resolve) => {
+  setTimeout(resolve, Math.min(500 * 2 ** round, 8000));
+  addEventListener("online", () => resolve(), { once: true });
+});
+
+export const writings = new Map<string, Writing>();
+
+beforeSignOff.add(() => Promise.allSettled([...writings.values()].map((writing) => writing.save())));
+addEventListener("beforeunload", (event) => {
+  if ([...writings.values()].some(({ draft, isKept, isSaved }) => draft.sending || (!isKept && !isSaved))) event.preventDefault();
+});
+
+type Roles = Record<"drafts" | "sent", string | undefined>;
+
+export async function foldersOf(accountId: string): Promise<Roles> {
+  const { list } = await call<Got<{ id: string; role: string | null }>>("Mailbox/get", { accountId, ids: null, properties: ["role"] }, patience());
+  const of = (role: string) => list.find((folder) => folder.role === role)?.id;
+  return { drafts: of("drafts"), sent: of("sent") };
+}
+
+export class Writing {
+  /** How much of each piece that is on its way has arrived. */
+  readonly progress = new Map<string, number>();
+  /** Why the node does not have the last change, or why it was not sent. */
+  trouble?: unknown;
+  isKept = false;
+  /** Counts whatever the editor has to show anew. */
+  shown = 0;
+  folders?: Roles;
+  private readonly listeners = new Set<() => void>();
+  private readonly uploads = new Map<string, { done: Promise<void>; stop: AbortController }>();
+  private queue: Promise<unknown> = Promise.resolve();
+  private timer?: ReturnType<typeof setTimeout>;
+  private since = 0;
+  private failures = 0;
+  private isOver = false;
+
+  constructor(public draft: Draft, readonly bytes: Map<string, Blob>, private readonly release?: () => void) {
+    writings.set(draft.id, this);
+  }
+
+  get isSaved() {
+    return this.draft.saved === this.draft.version;
+  }
+
+  readonly subscribe = (listener: () => void) => {
+    this.listeners.add(listener);
+    return () => void this.listeners.delete(listener);
+  };
+
+  tell(trouble = this.trouble) {
+    this.trouble = trouble;
+    this.shown += 1;
+    this.listeners.forEach((listener) => listener());
+  }
+
+  /** Changes what the node need not be told. */
+  async note(change: Partial<Draft>) {
+    this.draft = { ...this.draft, ...change };
+    this.tell();
+    // one that nobody has touched is not worth keeping
+    if (this.isOver || this.draft.version === 0) return;
+    const pieces = this.isKept ? [] : [...this.bytes].map(([key, bytes]) => keepBytes(this.draft.id, key, bytes));
+    [this.isKept] = await Promise.all([keepDraft(this.draft), ...pieces]);
+  }
+
+  change(change: Partial<Content>) {
+    void this.note({ ...change, version: this.draft.version + 1 });
+    this.since ||= Date.now();
+    this.saveIn(Math.min(QUIET, this.since + LONGEST - Date.now()));
+  }
+
+  saveIn(time: number) {
+    clearTimeout(this.timer);
+    this.timer = setTimeout(() => this.save().catch((error: unknown) => {
+      if (mayWorkLater(error)) void pause(this.failures++).then(() => this.failures > 0 && this.saveIn(0));
+    }), time);
+  }
+
+  /** Takes a file, or a picture for the text. `quietly`: it came with the signature, and nobody has written anything yet. */
+  add(bytes: Blob, name: string, isPicture = false, quietly = false): Piece {
+    const key = randomId();
+    const piece = { key, name, type: bytes.type || "application/octet-stream", size: bytes.size, cid: isPicture ? `${key}@picture` : undefined };
+    const pieces = [...this.draft.pieces, piece];
+    this.bytes.set(key, bytes);
+    if (this.isKept) void keepBytes(this.draft.id, key, bytes);
+    if (quietly) void this.note({ pieces });
+    else {
+      this.change({ pieces });
+      // the next save tells what went wrong
+      this.bring(piece).catch(() => undefined);
+    }
+    return piece;
+  }
+
+  remove(key: string) {
+    this.uploads.get(key)?.stop.abort();
+    this.bytes.delete(key);
+    this.change({ pieces: this.draft.pieces.filter((piece) => piece.key !== key) });
+  }
+
+  private withBlobs = (blobOf: (piece: Piece) => string | undefined) => this.draft.pieces.map((piece) => ({ ...piece, blobId: blobOf(piece) }));
+
+  private bring({ key, name }: Piece): Promise<void> {
+    const [bytes, stop] = [this.bytes.get(key), new AbortController()];
+    if (!bytes) return Promise.reject(new Problem(400, "blobNotFound", t("{name} is not there any more. Remove it, and attach it again.", { name })));
+    const run = async () => {
+      const advance = (share: number) => this.progress.set(key, share) && this.tell();
+      try {
+        advance(0);
+        const { blobId } = await upload(this.draft.accountId, bytes, advance, stop.signal);
+        await this.note({ pieces: this.withBlobs((piece) => (piece.key === key ? blobId : piece.blobId)) });
+      } catch (error) {
+        if (!stop.signal.aborted) throw error;
+      } finally {
+        this.uploads.delete(key);
+        this.progress.delete(key);
+        this.tell();
+      }
+    };
+    if (!this.uploads.has(key)) this.uploads.set(key, { done: run(), stop });
+    return this.uploads.get(key)!.done;
+  }
+
+  /** After all that was begun before. */
+  inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const done = this.queue.then(work);
+    this.queue = done.catch(() => undefined);
+    return done;
+  }
+
+  /** Returns when the node has what stands here now, and nothing older. */
+  save(): Promise<void> {
+    clearTimeout(this.timer);
+    return this.inTurn(async () => {
+      if (this.isOver) return;
+      const hadFailed = this.failures > 0;
+      try {
+        if (!this.isSaved && this.draft.end !== "discarded") await this.store();
+        if (this.draft.isUntidy) await this.tidy();
+      } catch (error) {
+        this.failures ||= 1;
+        this.tell(error);
+        throw error;
+      }
+      this.failures = 0;
+      if (hadFailed) this.tell(null);
+      if (this.draft.end === "discarded" || (this.draft.end && this.isSaved)) await this.leave();
+    });
+  }
+
+  /** The version before is destroyed only when this one is known to be there: it has the bytes of the attachments. */
+  private async store(mayRepeat = true): Promise<void> {
+    this.since = 0;
+    const missing = () => usedPieces(this.draft).filter(({ blobId }) => !blobId);
+    this.folders ??= await foldersOf(this.draft.accountId);
+    if (!this.folders.drafts) throw new Problem(400, "noFolder", t("There is no folder for drafts. Make one, and call it Drafts."));
+    if (this.draft.answers) {
+      const { accountId, emailId } = this.draft.answers;
+      const { list } = await call<Got<Ids>>("Email/get", { accountId, ids: [emailId], properties: ["messageId", "inReplyTo", "references"] }, patience());
+      await this.note({ ...following(list[0] ?? {}), answers: undefined });
+    }
+    // files may be added meanwhile
+    while (missing().length > 0 && this.draft.end !== "discarded") await Promise.all(missing().map((piece) => this.bring(piece)));
+    const { draft } = this;
+    await this.note({ isUntidy: true });
+    type Made = { id: string; attachments?: { blobId: string; cid: string | null }[] };
+    const answer = await call<SetAnswer<Made>>("Email/set", { accountId: draft.accountId, create: { draft: emailOf(draft, this.folders.drafts) } }, patience());
+    const gone = answer.notCreated?.draft as { type: string; notFound?: string[] } | undefined;
+    if (gone?.type === "blobNotFound" && mayRepeat) {
+      await this.note({ pieces: this.withBlobs(({ blobId }) => (gone.notFound?.includes(blobId!) === false ? blobId : undefined)) });
+      return this.store(false);
+    }
+    if (gone) this.folders = undefined;
+    const { id, attachments = [] } = whole(answer).created!.draft;
+    const used = usedPieces(draft);
+    const [keys, files] = [used.filter(({ cid }) => !cid).map(({ key }) => key), attachments.filter(({ cid }) => !used.some((piece) => piece.cid === cid))];
+    const anew = ({ key, cid }: Piece) => (cid ? attachments.find((part) => part.cid === cid) : files[keys.indexOf(key)])?.blobId;
+    await this.note({ emailId: id, saved: draft.version, pieces: this.withBlobs((piece) => anew(piece) ?? piece.blobId) });
+    if (draft.emailId) await call("Email/set", { accountId: draft.accountId, destroy: [draft.emailId] }, patience());
+    if (!draft.isUntidy) await this.note({ isUntidy: false });
+  }
+
+  /** Destroys the versions that an answer which never came would have told of. */
+  private async tidy() {
+    const { accountId, messageId, emailId, end } = this.draft;
+    this.folders ??= await foldersOf(accountId);
+    const [, { list }] = await calls<[Queried, Got<{ id: string; messageId: string[] | null }>]>([
+      ["Email/query", { accountId, filter: { inMailbox: this.folders.drafts }, sort: [{ property: "receivedAt", isAscending: false }], limit: 200 }],
+      ["Email/get", { accountId, "#ids": from(0, "Email/query", "/ids"), properties: ["messageId"] }],
+    ], patience());
+    const others = list.filter((one) => one.messageId?.[0] === messageId && one.id !== emailId).map(({ id }) => id);
+    const destroy = end === "discarded" && emailId ? [...others, emailId] : others;
+    if (destroy.length > 0) await set("Email", { accountId, destroy }).catch((error: Problem) => (error.code === "notFound" ? undefined : Promise.reject(error)));
+    await this.note({ isUntidy: false });
+  }
+
+  /** The editor is closed. The rest is done when the node can be reached. */
+  close(end: Draft["end"]) {
+    const isAtNode = !!(this.draft.emailId || this.draft.isUntidy);
+    if (end === "discarded") this.uploads.forEach(({ stop }) => stop.abort());
+    void this.note({ end, ...(end === "discarded" && { isUntidy: isAtNode, version: this.draft.version + 1 }) });
+    this.saveIn(0);
+  }
+
+  /** This tab has nothing more to do with it. */
+  async leave() {
+    this.isOver = true;
+    clearTimeout(this.timer);
+    writings.delete(this.draft.id);
+    await forgetDraft(this.draft.id);
+    this.release?.();
+  }
+}
