@@ -220,6 +220,32 @@ fn a_fresh_node_is_set_up_in_the_browser() -> Result<()> {
     run(&mut command, "the set-up")
 }
 
+/// A file of scenarios at a node of its own, by the port of the webmail.
+fn in_the_webmail(file: &str) -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut command = scenarios(file);
+    command
+        .env("POSTHOUSE_URL", format!("https://{}", node.port("https")))
+        .env("POSTHOUSE_PASSWORD", PASSWORD);
+    run(&mut command, file)
+}
+
+#[test]
+fn mail_is_read_sorted_and_found_in_the_webmail() -> Result<()> {
+    in_the_webmail("webmail-reading.test.js")
+}
+
+#[test]
+fn mail_of_strangers_is_shown_well_and_does_no_harm() -> Result<()> {
+    in_the_webmail("webmail-strangers.test.js")
+}
+
+#[test]
+fn the_webmail_loads_little_and_works_without_a_connection() -> Result<()> {
+    in_the_webmail("webmail-loading.test.js")
+}
+
 #[test]
 fn a_backup_is_taken_and_restored_in_the_browser() -> Result<()> {
     install()?;

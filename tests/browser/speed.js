@@ -1,0 +1,147 @@
+// Measures, and is no test: from a key to what it shows, in an inbox of many messages. It starts a node of its own.
+// Usage: node speed.js PROGRAM [MESSAGES]
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { setTimeout as pause } from "node:timers/promises";
+import { connect } from "node:tls";
+
+import { launch } from "./browser.js";
+
+const [program, messages = "100000"] = process.argv.slice(2);
+const COUNT = Number(messages);
+const ROUNDS = 21;
+/** Between two keys, as for somebody who skims. */
+const SKIM = 500;
+const PASSWORD = "Bench-Pass-2026-x";
+
+let seed = 1;
+const random = () => (seed = (seed * 48271) % 2147483647) / 2147483647;
+const SYLLABLES = "ba de fi go ku la me ni po ru sa te vi wo zu an er il on us".split(" ");
+const wordOf = (rank) => [...(rank + 400).toString(20)].map((digit) => SYLLABLES[parseInt(digit, 20)]).join("");
+/** Of 50,000 words a few are in most messages, as in a language. */
+const words = (count) => Array.from({ length: count }, () => wordOf(Math.floor(50_000 ** random()))).join(" ");
+
+/** Every third is HTML, and every fourth answers the one before it. */
+function message(number) {
+  const first = number % 4 === 3 ? number - 1 : number;
+  const lines = Array.from({ length: 20 }, () => words(12));
+  const isHtml = number % 3 === 0;
+  return [
+    `From: Sender ${number % 900} <sender${number % 900}@paper.example>`, "To: anna@example.test", `Message-ID: <${number}@paper.example>`,
+    ...(first < number ? [`References: <${first}@paper.example>`] : []), `Subject: ${first < number ? "Re: " : ""}Order ${first} ${wordOf(first % 5000)}`,
+    `Content-Type: text/${isHtml ? "html" : "plain"}`, "", ...lines.map((line) => (isHtml ? `<p style="color:#333">${line}</p>` : line)), "",
+  ].join("\r\n");
+}
+
+async function fill(address) {
+  const socket = connect({ host: "127.0.0.1", port: Number(address.split(":").at(-1)), rejectUnauthorized: false });
+  const lines = createInterface({ input: socket })[Symbol.asyncIterator]();
+  async function command(text) {
+    socket.write(`a ${text}\r\n`);
+    for (;;) {
+      const { value = "a BAD the node hung up" } = await lines.next();
+      if (value.startsWith("a OK")) return;
+      if (value.startsWith("a ")) throw new Error(value);
+    }
+  }
+  await command(`LOGIN anna ${PASSWORD}`);
+  for (let from = 0; from < COUNT; from += 200) {
+    const some = Array.from({ length: Math.min(200, COUNT - from) }, (_, at) => {
+      const [, day, month, year, time] = new Date(Date.now() - (COUNT - from - at) * 600_000).toUTCString().split(" ");
+      const text = message(from + at);
+      return ` "${day}-${month}-${year} ${time} +0000" {${text.length}+}\r\n${text}`;
+    });
+    await command(`APPEND INBOX${some.join("")}`);
+  }
+  socket.destroy();
+}
+
+/** Runs in the page: milliseconds from the next key until `what` has become another, and the frame that shows it has been drawn. */
+function watch(what) {
+  const look = {
+    message: () => {
+      const all = [...document.querySelectorAll("[data-active] .mail-message")];
+      return all.length > 0 && all.every((one) => one.querySelector('[data-state="shown"]')) && all.at(-1).dataset.email;
+    },
+    results: () => document.querySelector(".mail-chips") && document.querySelector(".mail-row-subject") && document.querySelector(".mail-rows"),
+  }[what];
+  const before = look();
+  globalThis.measured = new Promise((resolve) => addEventListener("keydown", ({ timeStamp }) => {
+    const check = () => (look() && look() !== before ? setTimeout(() => resolve(performance.now() - timeStamp)) : requestAnimationFrame(check));
+    requestAnimationFrame(check);
+  }, { once: true, capture: true }));
+}
+
+async function measure(browser) {
+  const { reader } = await import("./reading.js");
+  const anna = await reader(browser, "anna", { isPublic: true });
+  const { page } = anna;
+  page.setDefaultTimeout(600_000);
+  const begun = Date.now();
+  while ((await anna.folder("inbox")).totalEmails < COUNT || (await anna.call("Email/query", { filter: { text: "order" }, limit: 1 })).isIncomplete) await pause(1000);
+  console.error(`numbered and indexed after another ${Math.round((Date.now() - begun) / 1000)} s`);
+  const times = {};
+  const note = (name, time) => (times[name] ??= []).push(time);
+  async function timed(name, key, what = "message") {
+    await pause(SKIM);
+    await page.evaluate(watch, what);
+    await page.keyboard.press(key);
+    note(name, await page.evaluate(() => globalThis.measured));
+  }
+  await page.addInitScript(() => new MutationObserver(() => (globalThis.stood ??= document.querySelector(".mail-row-subject") ? performance.now() : undefined))
+    .observe(document, { childList: true, subtree: true }));
+  for (let round = 0; round < 5; round++) {
+    await anna.visit();
+    note("the inbox, from asking for the page", await page.evaluate(() => globalThis.stood));
+  }
+  for (let round = 0; round < ROUNDS; round++) {
+    await timed("open a message", "o");
+    await anna.keys("u", "j");
+  }
+  await anna.keys("o");
+  for (let round = 0; round < ROUNDS; round++) await timed("next conversation", "j");
+  for (let round = 0; round < ROUNDS; round++) await timed("archive, and show the next", "e");
+  for (const [name, rank] of [["search, a rare word", 400], ["search, a word of most messages", 1]]) {
+    for (let round = 0; round < ROUNDS; round++) {
+      const word = wordOf(rank + round);
+      await page.getByRole("searchbox").fill(word.slice(0, -1));
+      await pause(SKIM);
+      await timed(name, word.at(-1), "results");
+    }
+  }
+  console.log(`\nWebmail in Chromium, ${COUNT.toLocaleString("en")} messages in the inbox\n\n| from the key until it is drawn | median, ms | slowest, ms |\n| --- | ---: | ---: |`);
+  for (const [name, all] of Object.entries(times)) {
+    all.sort((a, b) => a - b);
+    console.log(`| ${name} | ${all[all.length >> 1].toFixed(0)} | ${all.at(-1).toFixed(0)} |`);
+  }
+}
+
+const folder = mkdtempSync(join(tmpdir(), "posthouse-speed-"));
+const [answers, data] = [join(folder, "answers.toml"), join(folder, "data")];
+const user = (section, name) => `${section}\nname = '${name}'\npassword = '${PASSWORD}'\n`;
+writeFileSync(answers, `host = 'mail.example.test'\ndomain = 'example.test'\n${user("[administrator]", "admin")}${user("[[users]]", "anna")}`, { mode: 0o600 });
+const node = spawn(program, ["run", "--data", data, "--listen", "free", "--answers", answers], { stdio: "ignore" });
+const ended = once(node, "exit");
+let browser;
+try {
+  const file = join(data, "addresses.json");
+  while (!existsSync(file) || !readFileSync(file, "utf8").includes("imaps")) {
+    if (node.exitCode !== null) throw new Error("the node has ended");
+    await pause(100);
+  }
+  const ports = JSON.parse(readFileSync(file, "utf8"));
+  Object.assign(process.env, { POSTHOUSE_URL: `https://${ports.https}`, POSTHOUSE_PASSWORD: PASSWORD });
+  const begun = Date.now();
+  await fill(ports.imaps);
+  console.error(`${COUNT} messages stored in ${Math.round((Date.now() - begun) / 1000)} s`);
+  await measure((browser = await launch()));
+} finally {
+  await browser?.close();
+  node.kill();
+  await ended;
+  rmSync(folder, { recursive: true });
+}

@@ -1,0 +1,143 @@
+// What the webmail loads, what it keeps in the browser, and what it does without the node. Needs the users anna, bob and chen with
+// POSTHOUSE_PASSWORD and empty mailboxes.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { gzipSync } from "node:zlib";
+
+import { finish, launch, need } from "./browser.js";
+import { ORDINARY } from "./letters.js";
+import { API, reader, until, URL } from "./reading.js";
+
+/** KB after gzip. */
+const BUDGET = { script: 190, styles: 18, editor: 40, calendar: 80 };
+
+let browser;
+before(async () => { browser = await launch(["--ignore-certificate-errors"]); });
+after(() => browser?.close());
+
+const stored = (page) => page.evaluate(async () => ({
+  databases: (await indexedDB.databases()).length, caches: (await caches.keys()).length, workers: (await navigator.serviceWorker.getRegistrations()).length, local: localStorage.length,
+}));
+const NOTHING = { databases: 0, caches: 0, workers: 0, local: 0 };
+
+test("the inbox stands after three requests, and each part keeps to its budget", async (t) => {
+  const anna = await reader(browser, "anna");
+  const { page } = anna;
+  await anna.put("inbox", { subject: "First", id: "first" }, { subject: "Re: First", answers: "first" });
+  // whatever comes after the three gets no answer yet; the icon is not needed to read
+  const first = [];
+  let release;
+  const released = new Promise((resolve) => (release = resolve));
+  await page.route(({ pathname }) => !["/", "/icon.svg", "/manifest.webmanifest"].includes(pathname), async (route) => {
+    if (first.length < 3) first.push(route.request());
+    else await released;
+    await route.fallback();
+  });
+  await anna.visit();
+  await anna.row(/Re: First.*2 messages/).waitFor();
+  await page.getByRole("link", { name: "Inbox, 2 unread" }).waitFor();
+  assert.deepEqual(first.map((request) => request.resourceType()).sort(), ["fetch", "script", "stylesheet"]);
+  release();
+
+  const weigh = async (requests) => {
+    const bodies = await Promise.all(requests.map(async (request) => (await request.response()).body()));
+    return bodies.reduce((sum, body) => sum + gzipSync(body, { level: 9 }).length, 0) / 1000;
+  };
+  const ofType = (requests, type) => requests.filter((request) => request.resourceType() === type);
+  const sizes = { script: await weigh(ofType(first, "script")), styles: await weigh(ofType(first, "stylesheet")) };
+  const parts = { editor: [["c"], page.getByLabel("Subject", { exact: true })], calendar: [["g", "l"], anna.button("Today")] };
+  for (const [name, [keys, sign]] of Object.entries(parts).reverse()) {
+    await anna.visit();
+    // what the first screen loads behind itself is there
+    await until(() => page.evaluate(() => performance.getEntriesByType("resource").some(({ name }) => name.includes("/keep-"))));
+    const later = [];
+    const note = (request) => later.push(request);
+    page.on("request", note);
+    await anna.keys(...keys);
+    await sign.waitFor();
+    page.off("request", note);
+    sizes[name] = await weigh(ofType(later, "script"));
+  }
+  t.diagnostic(JSON.stringify(sizes));
+  for (const [name, most] of Object.entries(BUDGET)) assert.ok(sizes[name] > 0 && sizes[name] <= most, `${name}: ${sizes[name]} KB, at most ${most}`);
+  await finish(anna);
+});
+
+test("without a connection mail is read and sorted; signing off leaves nothing", async () => {
+  const bob = await reader(browser, "bob", { serviceWorkers: "allow" });
+  const { page, context } = bob;
+  const [, note] = await bob.put("inbox", ORDINARY.receipt, { subject: "A note", text: "Kept for later" });
+  await bob.visit();
+  await until(() => page.evaluate(async () => {
+    const name = (await caches.keys()).find((one) => one.startsWith("posthouse-mail-"));
+    return name && (await (await caches.open(name)).keys()).length === 2;
+  }));
+
+  await context.setOffline(true);
+  await page.reload();
+  await page.getByText("No connection.").waitFor();
+  await bob.row(/Your receipt/).click();
+  // in its own colours, and under its own policy
+  assert.equal(await bob.text().getByText("Thank you").evaluate((words) => getComputedStyle(words.closest("table")).backgroundColor), "rgb(255, 255, 255)");
+  assert.match(await page.evaluate(async () => {
+    const kept = await caches.match(document.querySelector("[data-active] iframe").src, { ignoreSearch: true, ignoreVary: true });
+    return kept.headers.get("content-security-policy");
+  }), /^sandbox .*default-src 'none'/);
+  await bob.shown.getByText("Receipt 20417.pdf").waitFor();
+  await bob.keys("k");
+  await bob.text().getByText("Kept for later").waitFor();
+  await bob.keys("#");
+  await bob.row(/A note/).waitFor({ state: "detached" });
+  await until(() => page.evaluate(async (id) => {
+    const { name } = (await indexedDB.databases()).find((one) => one.name.startsWith("posthouse-mail-"));
+    const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
+    const database = await result(indexedDB.open(name));
+    const changes = await result(database.transaction("changes").objectStore("changes").getAll());
+    database.close();
+    return changes.some(({ ids, edit }) => ids.includes(id) && edit.folder);
+  }, note));
+
+  // the change outlives the page
+  await page.goto(`${URL}/`);
+  await until(async () => (await bob.subjects()).join() === ORDINARY.receipt.subject);
+  await context.setOffline(false);
+  await page.getByText("No connection.").waitFor({ state: "detached" });
+  await bob.isIn(note, "trash");
+  await bob.put("inbox", { subject: "Back again" });
+  await bob.row(/Back again/).waitFor();
+
+  await bob.button("Menu of Bob Example").click();
+  assert.equal(await page.getByRole("menuitem", { name: "Administration" }).count(), 0);
+  await page.getByRole("menuitem", { name: "Sign off" }).click();
+  await page.getByRole("heading", { name: "Sign on" }).waitFor();
+  assert.deepEqual(await stored(page), NOTHING);
+  assert.equal((await context.request.get(`${URL}/jmap/session`)).status(), 401);
+  bob.complaints = bob.complaints.filter((text) => !/ERR_(INTERNET_DISCONNECTED|FAILED)/.test(text));
+  await finish(bob);
+});
+
+test("a public computer keeps nothing; an ended sign-on and a new release are said", async () => {
+  const chen = await reader(browser, "chen", { serviceWorkers: "allow", isPublic: true });
+  const { page } = chen;
+  const [id] = await chen.put("inbox", { subject: "Secret", isRead: true });
+  await chen.visit();
+  await until(() => page.evaluate(() => performance.getEntriesByType("resource").some(({ name }) => name.includes("/keep-"))));
+  await chen.context.clearCookies();
+  await chen.keys("e");
+  const again = page.getByRole("dialog", { name: "Sign on again" });
+  await again.getByLabel("Password", { exact: true }).fill(need("POSTHOUSE_PASSWORD"));
+  assert.equal(await page.locator("main").evaluate((main) => getComputedStyle(main).opacity), "0");
+  await chen.keys("Enter");
+  await again.waitFor({ state: "detached" });
+  await chen.isIn(id, "archive");
+
+  await page.route(API, async (route) => {
+    const response = await route.fetch({ headers: await route.request().allHeaders() });
+    await route.fulfill({ response, headers: { ...response.headers(), "x-posthouse-release": "another" } });
+  });
+  await page.getByRole("link", { name: "Archive" }).click();
+  await page.getByText("There is a new release.").getByRole("button", { name: "Reload" }).waitFor();
+  assert.deepEqual(await stored(page), NOTHING);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+  await finish(chen);
+});

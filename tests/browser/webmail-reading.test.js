@@ -1,0 +1,352 @@
+// Reading, sorting and finding mail, by keys, mouse and finger. Needs the users anna and bob with POSTHOUSE_PASSWORD and empty mailboxes.
+import assert from "node:assert/strict";
+import { after, afterEach, before, test } from "node:test";
+
+import { assertAccessible, assertFits, DESK, finish, launch, PHONE, shot } from "./browser.js";
+import { ORDINARY } from "./letters.js";
+import { API, hold, reader, until } from "./reading.js";
+
+let browser, anna, page;
+before(async () => {
+  browser = await launch();
+  anna = await reader(browser, "anna");
+  ({ page } = anna);
+});
+afterEach(async () => {
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+  await page.setViewportSize(DESK);
+  await page.emulateMedia({ colorScheme: "light" });
+  assert.deepEqual([...anna.complaints.splice(0), ...(await page.evaluate(() => globalThis.cspViolations))], []);
+});
+after(() => browser?.close());
+
+const same = (look, wanted) => until(async () => JSON.stringify(await look()) === JSON.stringify(wanted)).catch(async () => assert.deepEqual(await look(), wanted));
+const subjects = (...wanted) => same(anna.subjects, wanted);
+const hasFocus = (what) => until(() => what.evaluate((element) => element === document.activeElement));
+const link = (name) => page.getByRole("navigation", { name: "Folders" }).getByRole("link", { name });
+const dialog = () => page.getByRole("dialog");
+const prefer = (singleton) => anna.call("Preferences/set", { update: { singleton } });
+
+async function menuOf(folder, item) {
+  await anna.button(`Menu of ${folder}`).click();
+  await page.getByRole("menuitem", { name: item }).click();
+}
+
+test("the inbox in light and dark, on a phone, and from right to left", async () => {
+  await anna.put("inbox", { ...ORDINARY.receipt, isRead: true }, { ...ORDINARY.table, isRead: true }, ORDINARY.newsletter,
+    { subject: "שלום מחיפה", name: "דנה לוי", from: "dana@port.example", text: "המשלוח יצא הבוקר." },
+    { subject: "Offer for the new catalogue", id: "offer", text: "Dear Anna,\n\nhere is our offer for 2,000 copies.", isRead: true });
+  await anna.put("sent", { subject: "Re: Offer for the new catalogue", name: "Anna Example", from: "anna@example.test", to: "carla@paper.example", answers: "offer", text: "Could you do it on heavier paper?", isRead: true });
+  await anna.put("inbox", {
+    subject: "Re: Offer for the new catalogue", answers: "offer", files: [{ name: "Offer 118.pdf", type: "application/pdf", bytes: "%PDF-1.4\n".repeat(9000) }],
+    text: "Dear Anna,\n\nyes, 150 grams are possible at the same price if you order by Friday. The new offer is attached.\n\nBest wishes\nCarla\n\n> Could you do it on heavier paper?",
+  }, { subject: "Lunch on Thursday?", name: "Chen Example", from: "chen@example.test", text: "The new place by the river has opened. Shall we try it at noon?" });
+  await anna.visit();
+  await until(async () => (await page.title()) === "(4) Mail – Posthouse");
+  await anna.row(/^unread, Carla Weiss, me, Re: Offer for the new catalogue, .*, has attachment, 3 messages$/).click();
+  await anna.text().getByText("150 grams").waitFor();
+  await link("Inbox, 3 unread").waitFor();
+  await shot(page, "webmail-mail");
+  await assertAccessible(page);
+  await page.emulateMedia({ colorScheme: "dark" });
+  await anna.text().locator('html[data-sheet="dark"]').waitFor();
+  await shot(page, "webmail-mail-dark");
+  await assertAccessible(page);
+  await anna.keys("?");
+  await dialog().getByText("Next conversation").waitFor();
+  await assertAccessible(page);
+  await anna.keys("Escape");
+  await page.emulateMedia({ colorScheme: "light" });
+
+  await page.setViewportSize(PHONE);
+  await anna.list.waitFor({ state: "hidden" });
+  await anna.text().locator('html[data-sheet="light"]').waitFor();
+  await assertFits(page);
+  await shot(page, "webmail-phone-message");
+  await anna.button("Back to the list").click();
+  await anna.row(/Lunch/).waitFor();
+  await shot(page, "webmail-phone");
+  await assertAccessible(page);
+  await anna.button("Folders").click();
+  await link("Sent").click();
+  await anna.row(/^To: carla@paper.example/).waitFor();
+  await link("Sent").waitFor({ state: "hidden" });
+  await page.goBack();
+
+  await page.setViewportSize(DESK);
+  await anna.row(/שלום/).click();
+  const direction = (what) => what.evaluate((element) => getComputedStyle(element).direction);
+  assert.equal(await direction(anna.heading("שלום").locator("bdi")), "rtl");
+  // as a language that is written so does
+  await page.evaluate(() => (document.documentElement.dir = "rtl"));
+  const lefts = await Promise.all([anna.shown, anna.list, link("Sent")].map(async (part) => (await part.boundingBox()).x));
+  assert.deepEqual(lefts, [...lefts].sort((a, b) => a - b));
+  await anna.text().getByText("המשלוח").waitFor();
+  await assertFits(page);
+  await shot(page, "webmail-right-to-left");
+});
+
+test("keys alone open, archive, delete, star, move and undo, also from within a message", async () => {
+  const [third, second, first] = await anna.put("Keys", ...["Third", "Second", "First"].map((subject) => ({ subject, text: `Text of ${subject}` })));
+  await anna.visit("Keys");
+  await hasFocus(anna.list);
+  await anna.keys("Enter");
+  await hasFocus(anna.heading("First"));
+  await until(async () => (await anna.email(first)).keywords.$seen);
+  // the next one is ready, but not read by that
+  await until(async () => page.frames().some((frame) => frame.url().includes(`/${second}?`)));
+  assert.deepEqual((await anna.email(second)).keywords, {});
+  await anna.text().getByText("Text of First").click();
+  await anna.keys("e");
+  await hasFocus(anna.heading("Second"));
+  await subjects("Second", "Third");
+  await anna.isIn(first, "archive");
+  await anna.keys("z");
+  await subjects("First", "Second", "Third");
+  await anna.isIn(first, "Keys");
+
+  await anna.keys("s", "j", "#");
+  await anna.isIn(third, "trash");
+  await anna.row(/Second.*starred/).waitFor();
+  await anna.keys("Shift+U");
+  await hasFocus(anna.list);
+  await anna.row(/^unread.*Second/).waitFor();
+  await anna.keys("!");
+  await anna.isIn(second, "junk");
+  assert.deepEqual((await anna.email(second)).keywords, { $flagged: true });
+  await anna.keys("z");
+  await subjects("First", "Second");
+  await anna.keys("Home", "x", "ArrowDown", " ", "v");
+  await dialog().getByLabel("Folder", { exact: true }).fill("arch");
+  await assertAccessible(page);
+  await anna.keys("Enter");
+  await anna.notice("2 messages moved to Archive").waitFor();
+  await page.getByText("There is no mail here.").waitFor();
+  await anna.keys("g", "a");
+  await subjects("First", "Second");
+
+  await anna.keys("?");
+  await dialog().getByRole("switch").uncheck();
+  await anna.keys("Escape");
+  await hasFocus(anna.list);
+  await anna.keys("x", "ArrowDown", " ");
+  await same(() => anna.list.getByRole("row", { selected: true }).locator(".mail-row-subject").allInnerTexts(), ["Second"]);
+  await until(async () => (await anna.call("Preferences/get", {})).list[0].keys === false);
+  await prefer({ keys: true });
+});
+
+test("a conversation is whole, and what is done to it stays within the folder", async () => {
+  const [old] = await anna.put("archive", { subject: "Roof", id: "roof", text: "It leaks.", isRead: true });
+  const [twin, , earlier, later] = await anna.put("Talks", { subject: "Twin A", id: "twin" }, { subject: "Twin B", id: "twin" },
+    { subject: "Re: Roof", answers: "roof", text: "Since when?" }, { subject: "Re: Roof", answers: "roof", text: "Since Monday." });
+  await anna.put("Talks", { subject: "Something else", answers: "roof" });
+  await anna.visit("Talks");
+  await subjects("Something else", "Re: Roof", "Twin B", "Twin A");
+  await anna.row(/Roof.*3 messages/).click();
+  await anna.shown.getByRole("button", { name: /It leaks/ }).waitFor();
+
+  // one message goes, and the row stays, before the node has said a word
+  const release = await hold(page, /mailboxIds":\{/);
+  await anna.button("More for this message").last().click();
+  await page.getByRole("menuitem", { name: "Delete this message" }).click();
+  await anna.row(/Roof.*2 messages/).getByText("Since when?").waitFor();
+  await anna.text().getByText("Since when?").waitFor();
+  release();
+  await anna.isIn(later, "trash");
+  await anna.keys("z");
+  await anna.row(/Roof.*3 messages/).waitFor();
+
+  await anna.keys("#");
+  await anna.notice("2 messages moved to Trash").waitFor();
+  await anna.isIn(earlier, "trash");
+  await anna.isIn(old, "archive");
+  await anna.heading("Twin B").waitFor();
+  await anna.keys("#");
+  await subjects("Something else", "Twin A");
+  await anna.isIn(twin, "Talks");
+
+  await prefer({ conversations: false });
+  await anna.visit("trash");
+  assert.equal(await anna.row(/Re: Roof/).count(), 2);
+  await prefer({ conversations: true });
+});
+
+test("changes show before the node answers, go in order, and come back when it refuses", async () => {
+  const [, second, first] = await anna.put("Waiting", { subject: "Three" }, { subject: "Two" }, { subject: "One" });
+  await anna.visit("Waiting");
+  let release = await hold(page, /Email\/set/);
+  await anna.keys("e", "z", "Home", "#", "Home", "e");
+  await subjects("Three");
+  await link("Waiting, 1 unread").waitFor();
+  assert.equal((await anna.folder("Waiting")).totalEmails, 3);
+  release();
+  await anna.isIn(second, "archive");
+  await anna.isIn(first, "trash");
+
+  release = await hold(page, /Email\/set/);
+  await anna.keys("e");
+  await subjects();
+  release(["error", { type: "forbidden" }, "0"]);
+  await page.getByRole("alert").getByText("You do not have the right to do this.").waitFor();
+  await subjects("Three");
+  await link("Waiting, 1 unread").waitFor();
+});
+
+test("new mail is pushed, announced, and fetched as a change", async () => {
+  const listening = page.waitForResponse((answer) => answer.request().postData()?.includes("Email/changes"));
+  await anna.visit();
+  await listening;
+  const known = (await anna.call("Email/query", { filter: { inMailbox: (await anna.folder("inbox")).id } })).ids.at(-1);
+  const asked = [];
+  const note = (request) => asked.push(request.postData() ?? "");
+  page.on("request", note);
+  await anna.put("inbox", { subject: "Fresh" });
+  await anna.row(/^unread, Carla Weiss, Fresh/).waitFor();
+  await page.locator('[aria-live="polite"]', { hasText: "New message from Carla Weiss: Fresh" }).waitFor({ state: "attached" });
+  page.off("request", note);
+  assert.ok(asked.some((body) => body.includes("Email/changes")));
+  assert.deepEqual(asked.filter((body) => body.includes(`"${known}"`) || body.includes('"resultOf":"0"')), []);
+  assert.equal(await page.title(), `(${(await anna.folder("inbox")).unreadEmails}) Mail – Posthouse`);
+});
+
+test("a long folder: search goes on when scrolled, all is selected, marked, dragged and brought back", async () => {
+  const ids = await anna.put("Long", ...Array.from({ length: 70 }, (_, at) => ({ subject: `Report ${at}`, text: `Pallets in hall ${at}` })));
+  await anna.put("trash", { subject: "Thrown away", name: "Dora", from: "dora@hall.example", text: "Pallets <b>of</b> old & new" });
+  await anna.visit("Long");
+  await anna.keys("/");
+  await page.keyboard.type("pall");
+  await page.getByText("70 results").waitFor();
+  await anna.row(/Report 69.*, Long$/).locator("mark", { hasText: "Pall" }).waitFor();
+  await anna.button("Include Trash and Junk").click();
+  await anna.row(/Thrown away.*, Trash$/).locator(".mail-row-preview:has(mark)", { hasText: "<b>of</b> old & new" }).waitFor();
+  await shot(page, "webmail-search");
+  await assertAccessible(page);
+  await anna.list.press("End");
+  await anna.row(/Report 0,/).waitFor();
+  await anna.button("Search by fields").click();
+  await dialog().getByLabel("From").fill("dora");
+  await dialog().getByLabel("Unread").check();
+  await assertAccessible(page);
+  await dialog().getByRole("button", { name: "Search" }).click();
+  await subjects("Thrown away");
+  assert.equal(await page.getByRole("searchbox").inputValue(), "pall from:dora in:anywhere is:unread");
+  await page.getByRole("searchbox").fill('"hall 12" -from:dora after:2001-02-03 larger:1k before:soon');
+  await page.getByText("Not understood: before:soon").waitFor();
+  await page.getByText("Nothing was found.").waitFor();
+  await anna.button("Remove Larger than: 1k").click();
+  await subjects("Report 12");
+  await page.reload();
+  await subjects("Report 12");
+  assert.match(await page.getByRole("searchbox").inputValue(), /^"hall 12" -from:dora/);
+
+  await anna.visit("Long");
+  await page.getByRole("checkbox", { name: "Select all" }).click();
+  await anna.row(/Report 69/).getByRole("checkbox").click();
+  await page.getByText("69 selected").waitFor();
+  await anna.button("Mark as read").click();
+  await link("Long, 1 unread").waitFor();
+  await anna.row(/Report 68/).dragTo(link("Keys"));
+  await anna.notice("69 messages moved to Keys").getByRole("button", { name: "Undo" }).waitFor();
+  await subjects("Report 69");
+  await anna.keys("z");
+  await anna.isIn(ids[0], "Long");
+  await page.getByText("70 conversations").waitFor();
+});
+
+test("each of a million rows can be reached, with few requests", async () => {
+  const TOTAL = 1_000_000;
+  const folder = (await anna.folder("Long")).id;
+  let asked = 0;
+  // the node's part is played: storing a million takes too long for a test
+  await page.route(API, (route) => {
+    const calls = route.request().postDataJSON().methodCalls;
+    if (!calls.some(([name, args]) => name === "Email/query" || args.ids?.[0]?.startsWith("x"))) return route.fallback();
+    let ids;
+    const answer = (name, args) => {
+      if (name === "Mailbox/get") return { list: [{ id: folder, name: "Long", parentId: null, role: null, myRights: {} }] };
+      if (name === "Email/query") return { total: TOTAL, ids: (ids = Array.from({ length: Math.min(args.limit, TOTAL - args.position) }, (_, at) => `x${args.position + at + 1}`)) };
+      const email = (id) => ({ threadId: id, mailboxIds: { [folder]: true }, keywords: {}, subject: `Number ${id.slice(1)}`, preview: "", receivedAt: "2020-01-01T00:00:00Z" });
+      return { notFound: [], list: (ids = args.ids ?? ids).map((id) => ({ id, ...(name === "Thread/get" ? { emailIds: [id] } : email(id)) })) };
+    };
+    const methodResponses = calls.map(([name, args, id]) => [name, answer(name, args), id]);
+    asked += ids.length;
+    return route.fulfill({ json: { methodResponses, sessionState: "" } });
+  });
+  // the frames that are made ready ask for messages that the node does not have
+  await page.route("**/jmap/view/**", (route) => route.fulfill({ contentType: "text/html", body: '<html data-kind="plain">' }));
+  await anna.visit("Long");
+  assert.equal(await anna.list.getAttribute("aria-rowcount"), String(TOTAL));
+  const top = () => anna.list.evaluate((list) => {
+    const { x, y } = list.getBoundingClientRect();
+    return Number(document.elementFromPoint(x + 100, y + 2).closest("[role=row]")?.ariaRowIndex);
+  });
+  await anna.list.evaluate((list) => (list.scrollTop = list.scrollHeight / 2));
+  const middle = await until(async () => (await top()) > 490_000 && top());
+  assert.ok(middle < 510_000, `${middle}`);
+  await anna.row(`Number ${middle},`).waitFor();
+  // the wheel goes row by row there too
+  await anna.list.evaluate((list) => (list.scrollTop += 3 * 76));
+  await same(top, middle + 3);
+  await anna.list.evaluate((list) => (list.scrollTop = list.scrollHeight));
+  const [last, list] = [await anna.row("Number 1000000,").boundingBox(), await anna.list.boundingBox()];
+  assert.ok(Math.abs(last.y + last.height - list.y - list.height) < 2);
+  await anna.list.press("Home");
+  await same(top, 1);
+  assert.ok((await anna.list.getByRole("row").count()) < 30 && asked < 4000, `${asked} ids`);
+});
+
+test("folders are made, renamed, moved, shared, emptied and removed", async () => {
+  await anna.visit();
+  await anna.button("New folder").click();
+  await dialog().getByLabel("Name").fill("Keys");
+  await anna.keys("Enter");
+  await dialog().getByRole("alert").waitFor();
+  await dialog().getByLabel("Name").fill("Plans");
+  await anna.keys("Enter");
+  await menuOf("Plans", "Rename");
+  await dialog().getByLabel("Name").fill("Projects");
+  await anna.keys("Enter");
+  await menuOf("Projects", "Move to");
+  await dialog().getByLabel("Into").selectOption("Talks");
+  await anna.button("Move").click();
+  await anna.button("Folders in Talks").waitFor();
+  assert.equal((await anna.folder("Projects")).parentId, (await anna.folder("Talks")).id);
+
+  await anna.put("Projects", { subject: "Bridge", text: "For Bob too" });
+  await menuOf("Projects", "Share");
+  await dialog().getByRole("combobox", { name: "Share with" }).fill("bob");
+  await page.getByRole("option", { name: /Bob Example/ }).click();
+  await until(async () => (await anna.folder("Projects")).shareWith);
+  await assertAccessible(page);
+
+  const bob = await reader(browser, "bob");
+  await bob.put("inbox", { subject: "Drawings" });
+  await bob.visit();
+  const shared = bob.page.getByRole("list", { name: "anna@example.test" }).getByRole("link");
+  await shared.click();
+  await bob.row(/Bridge/).click();
+  await bob.text().getByText("For Bob too").waitFor();
+  assert.ok(await bob.button("Delete").isDisabled());
+  await dialog().getByLabel("What Bob Example may do").selectOption("write");
+  await until(async () => Object.values((await anna.folder("Projects")).shareWith)[0].mayAddItems);
+  await anna.button("Done").click();
+  await until(() => bob.button("Delete").isEnabled());
+  await bob.keys("g", "i");
+  await bob.row(/Drawings/).dragTo(shared);
+  await bob.page.getByText("There is no mail here.").waitFor();
+  await link("Projects, 2 unread").waitFor();
+  await bob.keys("z");
+  await bob.row(/Drawings/).waitFor();
+  await finish(bob);
+
+  await link("Projects, 1 unread").waitFor();
+  await menuOf("Projects", "Remove");
+  await dialog().getByText("1 message is deleted for good.").waitFor();
+  await anna.button("Remove").click();
+  await link("Projects").waitFor({ state: "detached" });
+  await link("Trash").click();
+  await anna.button("Empty").click();
+  await dialog().getByRole("button", { name: "Empty" }).click();
+  await page.getByText("There is no mail here.").waitFor();
+  await until(async () => (await anna.folder("trash")).totalEmails === 0);
+});
