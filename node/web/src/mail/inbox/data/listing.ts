@@ -136,7 +136,7 @@ export class Listing {
   }
 
   /** One request for the ids, and after a jump for the headers too; the first one also brings the folders. */
-  private async ask(first: number, last: number, withHeaders: boolean) {
+  private async ask(first: number, last: number, withHeaders: boolean): Promise<void> {
     const { account, source } = this;
     if (source.needsFolders && !account.folders) this.takeFolders((await settled([folderCall(account.id)]))[0], tick());
     const limit = withHeaders ? Math.max(BLOCK, last - first + 1) : PORTION;
@@ -150,6 +150,8 @@ export class Listing {
     const asked = tick();
     const answers = await settled(calls);
     if (needsFolders) this.takeFolders(answers.at(-1), asked);
+    // with the folders known, the filter can name an id
+    if (answers[0] instanceof Problem && needsFolders) return this.ask(first, last, withHeaders);
     if (answers[0] instanceof Problem) throw answers[0];
     if (withHeaders) await takeHeaders(account, answers.slice(1), asked);
     const { ids, total = 0, isIncomplete } = answers[0] as Queried & { isIncomplete?: boolean };
