@@ -18,6 +18,7 @@ mod sources;
 #[cfg(test)]
 mod testing;
 mod wait;
+mod web;
 
 use std::{collections::BTreeMap, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 

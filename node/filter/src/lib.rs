@@ -14,13 +14,17 @@
 //! | [`rules`] | lists of senders, rules of the administrator and of the users |
 //! | [`sign`] | signing our own mail |
 //! | [`verdict`] | what becomes of the message |
+//! | [`noted`] | what of all that a reader is told |
+//! | [`addresses`] | which addresses are inside |
 #![forbid(unsafe_code)]
 
+pub mod addresses;
 pub mod attachments;
 #[doc(hidden)]
 pub mod fuzz;
 pub mod lessons;
 pub mod lists;
+pub mod noted;
 pub mod rating;
 pub mod reports;
 pub mod results;

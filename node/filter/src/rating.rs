@@ -143,6 +143,11 @@ pub fn rules_markdown() -> String {
     out
 }
 
+/// What the rule of this name says.
+pub(crate) fn sentence(name: &str) -> Option<&'static str> {
+    RULES.iter().find(|rule| rule.name == name).map(|rule| rule.text)
+}
+
 /// Tenths as people write them.
 pub(crate) fn shown(points: Points) -> String {
     let sign = if points < 0 { "-" } else { "" };

@@ -8,7 +8,7 @@ use crate::sender::{Connection, Outcome, Sender};
 
 /// Fields that only this program writes begin so.
 const OWN: &str = "X-Posthouse-";
-const RESULTS: &str = "Authentication-Results";
+pub(crate) const RESULTS: &str = "Authentication-Results";
 /// The domain that a message is proven to come from, for lists of senders of single users.
 pub const PROVEN: &str = "X-Posthouse-Proven";
 /// The address that it was judged by, for the same lists.

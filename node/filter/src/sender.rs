@@ -153,7 +153,7 @@ impl Sender {
 }
 
 /// Whether two hosts belong to one organisation, as far as names tell.
-pub(crate) fn is_related(host: &str, other: &str) -> bool {
+pub fn is_related(host: &str, other: &str) -> bool {
     let owner = |host: &str| {
         let host = host.trim_end_matches('.').to_ascii_lowercase();
         psl::domain_str(&host).map_or_else(|| host.clone(), str::to_owned)

@@ -10,7 +10,7 @@ use crate::{
     sender::{Outcome, Policy, Sender},
 };
 
-const FIELD: &str = "X-Posthouse-Rating";
+pub(crate) const FIELD: &str = "X-Posthouse-Rating";
 
 /// What is to be done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -10,4 +10,7 @@ mod mail;
 mod sending;
 mod serve;
 
+pub use mail::Web;
+#[doc(hidden)]
+pub use mail::fuzz as fuzz_message;
 pub use serve::{Client, Context, Shared, router};

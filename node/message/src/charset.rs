@@ -39,11 +39,14 @@ impl<'a> Charset<'a> {
         if let Some(text) = text.filter(|text| !text.contains(char::REPLACEMENT_CHARACTER)) {
             return Cow::Owned(text);
         }
-        // UTF-8 that was cut in the middle of a letter has many good letters and one that is not
-        let broken = cut.chars().filter(|c| *c == char::REPLACEMENT_CHARACTER).count();
-        let good = cut.chars().filter(|c| !c.is_ascii()).count().saturating_sub(broken);
-        Cow::Owned(if good > broken { cut } else { windows_1252(bytes) })
+        Cow::Owned(if is_mostly_good(&cut) { cut } else { windows_1252(bytes) })
     }
+}
+
+/// Text that was cut in the middle of a letter has many good letters and one that is not.
+pub(crate) fn is_mostly_good(text: &str) -> bool {
+    let broken = text.chars().filter(|c| *c == char::REPLACEMENT_CHARACTER).count();
+    text.chars().filter(|c| !c.is_ascii()).count().saturating_sub(broken) > broken
 }
 
 fn windows_1252(bytes: &[u8]) -> String {

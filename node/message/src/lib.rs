@@ -25,5 +25,5 @@ pub use date::{Date, date_time};
 pub use encoded::{decode_words, quoted_printable};
 pub use fields::{Field, Fields, Header};
 pub use object::{Facts, ObjectKind};
-pub use structure::{MailAddress, MailEnvelope, Part, Structure};
+pub use structure::{MailAddress, MailEnvelope, Part, Structure, base64};
 pub use taken::{TAKEN, Taken};

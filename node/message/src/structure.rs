@@ -1,11 +1,13 @@
 //! Envelope and body structure of a message (RFC 9051 §7.5.2), parsed once at append and cached.
 
 mod content;
+mod decode;
 mod walk;
 
 use serde::{Deserialize, Serialize};
 
 use crate::{decode_words, params};
+pub use decode::base64;
 
 /// What IMAP's ENVELOPE and BODYSTRUCTURE need, and where each part lies in the message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -17,7 +17,7 @@ pub mod session;
 
 pub use limits::{LIMITS, Limit};
 pub use sender::{
-    RecipientDescription, Resolver, SRS_SECRET, SenderContext, SpoolDescription, describe,
+    RecipientDescription, Resolver, SRS_SECRET, SenderContext, SpoolDescription, Web, describe,
     run_sender, secret_name,
 };
 pub use serve::{Context, DnsRecord, RecordState, Rehearsal, Timeouts, serve, sts_id};

@@ -280,6 +280,7 @@ impl Starter {
         let (host, tls) = (node.config.host.clone(), node.tls.clone());
         auth.follow_with(tls.clone());
         let resolver = resolver(node.config)?;
+        let web = Arc::new(super::web::Web(posthouse_smtp::Web::new(resolver.clone())));
         let mut smtp = posthouse_smtp::Context::new(
             stores.clone(),
             directory.clone(),
@@ -365,6 +366,7 @@ impl Starter {
             host: host.clone(),
             zones: zones(),
             shared: posthouse_jmap::Shared::default(),
+            web,
         };
         let http = posthouse_http::Context {
             directory,

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use bytes::Bytes;
-use posthouse_message::{Fields, Header};
+use posthouse_message::{Fields, Header, base64};
 use posthouse_store::{Part, Structure};
 
 use crate::codec::{Partial, Section, SectionText};
@@ -113,33 +113,6 @@ pub(super) fn decoded(
 /// The transfer encoding of a part is not one that we can undo.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct UnknownCte;
-
-/// RFC 2045 §6.8: what is not in the alphabet is skipped.
-fn base64(raw: &[u8]) -> Vec<u8> {
-    let mut out = Vec::with_capacity(raw.len() / 4 * 3);
-    let (mut bits, mut count) = (0u32, 0);
-    for byte in raw {
-        let value = match byte {
-            b'A'..=b'Z' => byte - b'A',
-            b'a'..=b'z' => byte - b'a' + 26,
-            b'0'..=b'9' => byte - b'0' + 52,
-            b'+' => 62,
-            b'/' => 63,
-            b'=' => {
-                (bits, count) = (0, 0);
-                continue;
-            }
-            _ => continue,
-        };
-        bits = bits << 6 | u32::from(value);
-        count += 6;
-        if count >= 8 {
-            count -= 8;
-            out.push((bits >> count) as u8);
-        }
-    }
-    out
-}
 
 /// RFC 2045 §6.7: what is malformed stays as it is.
 fn quoted_printable(raw: &[u8]) -> Vec<u8> {

@@ -48,6 +48,8 @@ pub struct Context {
     pub zones: Zones,
     /// What all requests have in common.
     pub shared: Shared,
+    /// For pictures that mail names.
+    pub web: Arc<dyn crate::Web>,
 }
 
 /// What is remembered from one request to the next.

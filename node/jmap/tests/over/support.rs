@@ -95,6 +95,7 @@ impl Site {
             host,
             zones: Zones::default(),
             shared: posthouse_jmap::Shared::default(),
+            web: Arc::new(crate::web::Pretended),
         }));
         let stranger = Person { id: AccountId(fresh_id()), identity: None, router };
         let (anna, ben, domain) = (stranger.clone(), stranger.clone(), DomainId(fresh_id()));

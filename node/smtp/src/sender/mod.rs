@@ -30,6 +30,7 @@ mod sorting;
 pub(crate) mod sts;
 mod tls;
 mod transaction;
+mod web;
 mod work;
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
@@ -58,6 +59,7 @@ pub use signing::secret_name;
 pub use sorting::SRS_SECRET;
 pub(crate) use sorting::srs_key;
 use sts::Sts;
+pub use web::Web;
 
 pub(crate) use attempt::{MAX_ADDRESSES, MAX_REPEATED, MAX_SESSIONS};
 #[cfg(test)]

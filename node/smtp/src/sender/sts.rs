@@ -9,19 +9,15 @@ use std::{
     time::Duration,
 };
 
-use http_body_util::{BodyExt, Empty, Limited};
-use hyper::{Request, StatusCode, client::conn::http1, header};
-use hyper_util::rt::TokioIo;
+use hyper::{StatusCode, Uri};
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change};
-use rustls_pki_types::ServerName;
+use posthouse_filter::addresses::is_public;
 use serde::{Deserialize, Serialize};
 use tokio::{net::TcpStream, time::timeout};
-use tokio_rustls::TlsConnector;
 
-use super::{SenderContext, tls};
-use crate::serve::is_public;
+use super::{SenderContext, tls, web};
 
 /// Name of the space that policies are kept in.
 const SPACE: &str = "mta-sts";
@@ -179,25 +175,14 @@ async fn get(
     host: &str,
     tls: Arc<rustls::ClientConfig>,
 ) -> Result<String, String> {
-    let text = |error: &dyn std::fmt::Display| error.to_string();
-    let stream = TcpStream::connect(address).await.map_err(|error| text(&error))?;
-    let name = ServerName::try_from(host.to_owned()).map_err(|error| text(&error))?;
-    let stream =
-        TlsConnector::from(tls).connect(name, stream).await.map_err(|error| text(&error))?;
-    let (mut sender, connection) =
-        http1::handshake(TokioIo::new(stream)).await.map_err(|error| text(&error))?;
-    tokio::spawn(connection);
-    let request = Request::get("/.well-known/mta-sts.txt")
-        .header(header::HOST, host)
-        .body(Empty::<bytes::Bytes>::new())
-        .map_err(|error| text(&error))?;
-    let answer = sender.send_request(request).await.map_err(|error| text(&error))?;
+    let stream = TcpStream::connect(address).await.map_err(|error| error.to_string())?;
+    let uri = format!("https://{host}/.well-known/mta-sts.txt");
+    let uri = uri.parse::<Uri>().map_err(|error| error.to_string())?;
+    let answer = web::ask_by_tls(stream, tls, &uri, MAX_POLICY).await?;
     if answer.status() != StatusCode::OK {
         return Err(format!("{host} answers with {}", answer.status()));
     }
-    let body = Limited::new(answer.into_body(), MAX_POLICY).collect().await;
-    let body = body.map_err(|error| text(&error))?.to_bytes();
-    Ok(String::from_utf8_lossy(&body).into_owned())
+    Ok(String::from_utf8_lossy(answer.body()).into_owned())
 }
 
 #[cfg(test)]

@@ -40,7 +40,6 @@ pub(crate) use budget::MAX_HELD;
 use harvest::Harvest;
 pub(crate) use harvest::MAX_UNKNOWN;
 use judge::Filter;
-pub(crate) use networks::is_public;
 pub(crate) use placing::Placing;
 pub use records::{DnsRecord, RecordState, sts_id};
 pub use rehearsal::Rehearsal;

@@ -1,0 +1,106 @@
+//! Blobs (RFC 8620 §6): messages, uploads, and parts of either.
+//!
+//! `m7` is the message of the email `e7`, `u` and a hash an upload, and `-2` behind one of them its second part. Uploads lie in the
+//! uploader's own mailbox, whichever account they are for, so nobody else gets at them.
+
+use axum::body::Bytes;
+use posthouse_store::{Among, BodyHash, EmailError, EmailId};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::{Mail, ids, message::Letter, work::apart};
+use crate::{
+    codec::{MethodError, Object, SetError, arguments, limits},
+    serve::{Answer, Call, Context, Viewer},
+};
+
+/// Messages within messages.
+const MAX_DEPTH: usize = 8;
+
+pub(crate) fn of_email(id: EmailId) -> String {
+    format!("m{}", id.0)
+}
+
+/// Keeps bytes for a day, and says their id.
+pub(crate) async fn store(
+    context: &Context,
+    viewer: &Viewer,
+    bytes: Bytes,
+) -> Result<String, EmailError> {
+    let own = context.stores.emails(context.own_account(viewer).mailbox(), Among::All);
+    Ok(format!("u{}", blake3::Hash::from(own.upload(bytes).await?.0).to_hex()))
+}
+
+/// The bytes of a blob, if the viewer may read them.
+pub(crate) async fn read(mail: &Mail, id: &str) -> Result<Option<Bytes>, MethodError> {
+    let mut steps = id.split('-');
+    let first = steps.next().and_then(|first| first.split_at_checked(1));
+    let path: Option<Vec<u64>> = steps.map(ids::number).collect();
+    let Some(path) = path.filter(|path| path.len() <= MAX_DEPTH) else { return Ok(None) };
+    let whole = match first {
+        Some(("m", number)) => match mail.email(&format!("e{number}")).await? {
+            Some(email) => mail.bytes(&email).await?,
+            None => None,
+        },
+        Some(("u", hash)) => match blake3::Hash::from_hex(hash) {
+            Ok(hash) => {
+                mail.body(mail.context.own_account(&mail.viewer).mailbox(), BodyHash(hash.into()))
+                    .await?
+            }
+            Err(_) => None,
+        },
+        _ => None,
+    };
+    if path.is_empty() || whole.is_none() {
+        return Ok(whole);
+    }
+    let cut = move || {
+        path.into_iter().try_fold(whole?, |bytes, number| {
+            let letter = Letter::read(bytes);
+            let leaf = letter.lists().all.into_iter().find(|leaf| leaf.number as u64 == number)?;
+            Some(letter.content(leaf.part))
+        })
+    };
+    apart(&mail.context, &mail.viewer, cut).await
+}
+
+/// The account that `/copy` takes from.
+pub(super) async fn source(call: &Call, id: &str) -> Result<Mail, MethodError> {
+    match Mail::named(&call.context, &call.viewer, id).await {
+        Err(error) if error.kind == "accountNotFound" => {
+            Err(MethodError::new("fromAccountNotFound", ""))
+        }
+        Ok(from) if from.account.id() == call.account.id() => {
+            Err(MethodError::invalid("it is the same account"))
+        }
+        found => found,
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Copy {
+    from_account_id: String,
+    blob_ids: Vec<String>,
+}
+
+pub(super) async fn copy(call: &mut Call, all: Object) -> Answer {
+    let Copy { from_account_id, blob_ids } = arguments(&all)?;
+    if blob_ids.len() > limits::SET {
+        return Err(MethodError::new("requestTooLarge", "too many blobs"));
+    }
+    let from = source(call, &from_account_id).await?;
+    let mut answer =
+        json!({ "fromAccountId": from.account.id(), "copied": null, "notCopied": null });
+    for id in blob_ids {
+        let copied = match read(&from, &id).await? {
+            Some(bytes) => store(&call.context, &call.viewer, bytes).await.map_err(SetError::from),
+            None => Err(SetError::not_found()),
+        };
+        match copied {
+            Ok(new) => answer["copied"][id] = new.into(),
+            Err(error) => answer["notCopied"][id] = Value::Object(error.0),
+        }
+    }
+    Ok(answer)
+}

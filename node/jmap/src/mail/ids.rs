@@ -1,0 +1,34 @@
+//! Ids: a letter and a number, written in one way only.
+
+use posthouse_store::{EmailId, FolderId, ThreadId};
+
+pub(super) fn number(digits: &str) -> Option<u64> {
+    digits
+        .parse()
+        .ok()
+        .filter(|number: &u64| number.to_string() == digits && *number <= i64::MAX as u64)
+}
+
+pub(crate) fn folder(id: FolderId) -> String {
+    format!("f{}", id.0)
+}
+
+pub(crate) fn email(id: EmailId) -> String {
+    format!("e{}", id.0)
+}
+
+pub(crate) fn thread(id: ThreadId) -> String {
+    format!("t{}", id.0)
+}
+
+pub(crate) fn read_folder(id: &str) -> Option<FolderId> {
+    number(id.strip_prefix('f')?).map(FolderId)
+}
+
+pub(crate) fn read_email(id: &str) -> Option<EmailId> {
+    number(id.strip_prefix('e')?).map(EmailId)
+}
+
+pub(crate) fn read_thread(id: &str) -> Option<ThreadId> {
+    number(id.strip_prefix('t')?).map(ThreadId)
+}

@@ -1,0 +1,364 @@
+//! `Mailbox/set` (RFC 8621 §2.5), with the rules that IMAP has for the folders of others.
+
+use posthouse_directory::{Access, Change, Share};
+use posthouse_store::{
+    Deed, EmailFolder, Folder, FolderId, FolderUse, ModSeq, PUBLIC_FOLDERS, Refusal, Request,
+    Response,
+};
+use serde_json::{Value, json};
+use unicode_normalization::UnicodeNormalization;
+
+use super::{
+    Mail, deeds, ids,
+    mailbox::{ROLES, records},
+    opened::is_below,
+    sharing,
+};
+use crate::{
+    codec::{MethodError, Object, Set, SetError, patch},
+    serve::{Answer, Call},
+};
+
+pub(super) const MAX_DEPTH: usize = 63;
+/// In bytes.
+pub(super) const MAX_NAME: usize = 255;
+
+/// The folders as they are before a change.
+struct Tree {
+    mail: Mail,
+    seen: Vec<EmailFolder>,
+    state: ModSeq,
+}
+
+pub(super) async fn set(call: &mut Call, all: Object) -> Answer {
+    let (set, mut tree) = (Set::read(&all)?, Tree::read(call).await?);
+    let mut answer = set.begin(&tree.mail.folders_state(tree.state))?;
+    let mut waiting = set.create;
+    // parents first
+    let waits = |all: &std::collections::BTreeMap<String, Object>, folder: &Object| {
+        let parent =
+            folder.get("parentId").and_then(Value::as_str).and_then(|id| id.strip_prefix('#'));
+        parent.is_some_and(|name| all.contains_key(name))
+    };
+    while let Some(name) = waiting
+        .iter()
+        .min_by_key(|(_, folder)| waits(&waiting, folder))
+        .map(|(name, _)| name.clone())
+    {
+        let folder = waiting.remove(&name).unwrap_or_default();
+        let made = tree.create(call, &folder).await;
+        tree.renew(call).await;
+        let made = made.map(|id| {
+            call.created.insert(name.clone(), ids::folder(id));
+            let mut record = tree.record(id).unwrap_or_default();
+            record.retain(|name, value| folder.get(name) != Some(value));
+            record.insert("id".to_owned(), json!(ids::folder(id)));
+            record.into()
+        });
+        answer.created(&name, made);
+    }
+    for (id, changes) in &set.update {
+        answer.updated(call.id(id), tree.update(call, call.id(id), changes).await);
+        tree.renew(call).await;
+    }
+    let with_emails = all.get("onDestroyRemoveEmails") == Some(&Value::Bool(true));
+    let mut destroy: Vec<_> = set.destroy.iter().map(|id| call.id(id).to_owned()).collect();
+    // children first
+    destroy.sort_by_cached_key(|id| {
+        (std::cmp::Reverse(tree.folder(id).map_or(0, |folder| folder.name.len())), id.clone())
+    });
+    destroy.dedup();
+    for id in destroy {
+        answer.destroyed(&id, tree.destroy(&id, with_emails).await);
+        tree.renew(call).await;
+    }
+    Ok(answer.end(&tree.mail.folders_state(tree.state)))
+}
+
+fn no_right() -> SetError {
+    SetError::forbidden("you may not do that here: ask whoever manages the folder")
+}
+
+impl Tree {
+    async fn read(call: &Call) -> Result<Self, MethodError> {
+        let mail = Mail::of(call).await?;
+        let found = mail.emails.folders().await?;
+        Ok(Self { mail, seen: found.value, state: found.folders_state })
+    }
+
+    /// What is done must be told even if this fails. A new folder brings new rights.
+    async fn renew(&mut self, call: &mut Call) {
+        if let Some(account) = call.context.account(&call.viewer, &call.account.id()) {
+            call.account = account;
+        }
+        if let Ok(now) = Self::read(call).await {
+            *self = now;
+        }
+    }
+
+    fn folder(&self, id: &str) -> Option<&Folder> {
+        let id = ids::read_folder(id)?;
+        self.seen
+            .iter()
+            .map(|one| &one.folder)
+            .find(|folder| folder.id == id && self.mail.access(folder).is_some())
+    }
+
+    fn record(&self, id: FolderId) -> Option<Object> {
+        let found = records(&self.mail, &self.seen)
+            .into_iter()
+            .find(|record| record["id"] == ids::folder(id));
+        found?.as_object().cloned()
+    }
+
+    fn manages(&self, folder: &Folder) -> Result<(), SetError> {
+        if self.mail.access(folder) == Some(Access::Own) { Ok(()) } else { Err(no_right()) }
+    }
+
+    /// The folder that is to have another below it; `None` at the top.
+    fn parent(&self, call: &Call, id: &Value) -> Result<Option<&Folder>, SetError> {
+        if id.is_null() {
+            let may = self.mail.account.access(FolderId(Share::ALL)) == Some(Access::Own);
+            return if may { Ok(None) } else { Err(no_right()) };
+        }
+        let parent = id.as_str().and_then(|id| self.folder(call.id(id)));
+        let parent =
+            parent.ok_or_else(|| SetError::invalid("parentId", "there is no such folder"))?;
+        self.manages(parent).map(|()| Some(parent))
+    }
+
+    /// The name in the store, if a folder may get it. `parent`: that of the one above.
+    fn full_name(&self, parent: Option<&str>, name: &Value) -> Result<String, SetError> {
+        let name: String = name.as_str().unwrap_or_default().nfc().collect();
+        if name.trim().is_empty()
+            || name.len() > MAX_NAME
+            || name.contains(|c: char| c == '/' || c.is_control())
+        {
+            return Err(SetError::invalid(
+                "name",
+                format!("a name has 1 to {MAX_NAME} bytes, and no /"),
+            ));
+        }
+        let name = match parent.or(self.mail.account.owner.is_public().then_some(PUBLIC_FOLDERS)) {
+            Some(parent) => format!("{parent}/{name}"),
+            None if name.eq_ignore_ascii_case("inbox") => "INBOX".to_owned(),
+            None => name,
+        };
+        if name.split('/').count() > MAX_DEPTH {
+            return Err(SetError::invalid("parentId", "it lies too deep"));
+        }
+        match self.seen.iter().find(|one| one.folder.name == name) {
+            Some(one) => Err(exists().with("existingId", json!(ids::folder(one.folder.id)))),
+            None if self.mail.is_journal(&name) => Err(no_right()),
+            None => Ok(name),
+        }
+    }
+
+    async fn ask(&self, request: Request) -> Result<Response, SetError> {
+        match self.mail.context.stores.request(request).await? {
+            Response::Refused(Refusal::FolderExists) => Err(exists()),
+            Response::Refused(Refusal::FolderInUse) => Err(has_child()),
+            Response::Refused(refusal @ Refusal::BadName) => {
+                Err(SetError::invalid("name", refusal.to_string()))
+            }
+            Response::Refused(refusal) => Err(refusal.into()),
+            answer => Ok(answer),
+        }
+    }
+
+    async fn decide(&self, changes: Vec<Change>) -> Result<(), SetError> {
+        if changes.is_empty() {
+            return Ok(());
+        }
+        let changed = self
+            .mail
+            .context
+            .directory
+            .change(self.mail.viewer.actor(), Change::All(changes))
+            .await;
+        changed.map_err(|error| SetError::new("serverUnavailable", error.to_string()))
+    }
+
+    /// Folders of others are subscribed until somebody says otherwise, each viewer for himself.
+    async fn subscribe(
+        &self,
+        folder: FolderId,
+        name: String,
+        subscribed: bool,
+    ) -> Result<(), SetError> {
+        let Mail { viewer, account, .. } = &self.mail;
+        match &account.opened {
+            None => self
+                .ask(Request::Subscribe { mailbox: account.mailbox(), name, subscribed })
+                .await
+                .map(drop),
+            Some(opened) if opened.is_subscribed(folder.0) == subscribed => Ok(()),
+            Some(_) => {
+                let is = (!subscribed).then_some(false);
+                self.decide(vec![Share::subscribe(viewer.id(), account.owner.id, folder.0, is)])
+                    .await
+            }
+        }
+    }
+
+    async fn create(&self, call: &Call, new: &Object) -> Result<FolderId, SetError> {
+        let known = ["name", "parentId", "role", "sortOrder", "isSubscribed", "shareWith"];
+        if let Some(other) = new.keys().find(|name| !known.contains(&name.as_str())) {
+            return Err(SetError::invalid(other, "it cannot be set"));
+        }
+        let (mail, given) = (&self.mail, |name: &str| new.get(name).unwrap_or(&Value::Null));
+        let parent = self.parent(call, given("parentId"))?;
+        let name = self.full_name(parent.map(|parent| &*parent.name), given("name"))?;
+        let is_free = |purpose| {
+            !mail.account.owner.is_public()
+                && self.seen.iter().all(|one| one.folder.purpose != purpose)
+        };
+        let purpose =
+            match ROLES.iter().find(|(purpose, role)| given("role") == role && is_free(*purpose)) {
+                Some((purpose, _)) => *purpose,
+                None if given("role").is_null() => FolderUse::None,
+                None => {
+                    return Err(SetError::invalid(
+                        "role",
+                        "there is no such role, or another folder has it",
+                    ));
+                }
+            };
+        let subscribed = subscribed(given("isSubscribed"))?;
+        let wanted = sharing::read(mail, &[], given("shareWith"))?;
+        let request =
+            Request::CreateFolder { mailbox: mail.account.mailbox(), name: name.clone(), purpose };
+        let Response::Folder(Folder { id, .. }) = self.ask(request).await? else {
+            return Err(SetError::not_found());
+        };
+        let mut changes = mail.context.directory.first_shares(
+            &mail.account.owner,
+            parent.map(|parent| parent.id.0),
+            id.0,
+        );
+        changes.extend(sharing::changes(mail, id, &[], &wanted));
+        // it is there whatever becomes of these, and the answer says how it is
+        let _ = (self.decide(changes).await, self.subscribe(id, name, subscribed).await);
+        Ok(id)
+    }
+
+    async fn update(&self, call: &Call, id: &str, changes: &Object) -> Result<Value, SetError> {
+        let (mail, folder) = (&self.mail, self.folder(id).ok_or_else(SetError::not_found)?);
+        let mut old = self.record(folder.id).ok_or_else(SetError::not_found)?;
+        // so that a patch can name somebody where nobody is yet
+        if old["shareWith"].is_null() && changes.keys().any(|path| path.starts_with("shareWith/")) {
+            old["shareWith"] = json!({});
+        }
+        let mut new = old.clone();
+        patch(&mut new, changes)?;
+        let now = |name: &str| new.get(name).unwrap_or(&Value::Null);
+        let is_changed = |name: &str| now(name) != old.get(name).unwrap_or(&Value::Null);
+        let free = ["name", "parentId", "isSubscribed", "shareWith", "sortOrder"];
+        if let Some(fixed) = old
+            .keys()
+            .chain(new.keys())
+            .find(|name| is_changed(name) && !free.contains(&name.as_str()))
+        {
+            return Err(SetError::invalid(fixed, "it cannot be changed"));
+        }
+        let subscribed = subscribed(now("isSubscribed"))?;
+        let mut shares = Vec::new();
+        if is_changed("shareWith") {
+            self.manages(folder)?;
+            let known = mail.context.directory.share(mail.account.owner.id, folder.id.0);
+            shares = sharing::changes(
+                mail,
+                folder.id,
+                &known,
+                &sharing::read(mail, &known, now("shareWith"))?,
+            );
+        }
+        let mut name = folder.name.clone();
+        if is_changed("name") || is_changed("parentId") {
+            name = self.rename(folder, self.parent(call, now("parentId"))?, now("name")).await?;
+        }
+        self.decide(shares).await?;
+        if is_changed("isSubscribed") {
+            self.subscribe(folder.id, name, subscribed).await?;
+        }
+        // the order follows from the role
+        Ok(if is_changed("sortOrder") {
+            json!({ "sortOrder": old["sortOrder"] })
+        } else {
+            Value::Null
+        })
+    }
+
+    async fn rename(
+        &self,
+        folder: &Folder,
+        parent: Option<&Folder>,
+        name: &Value,
+    ) -> Result<String, SetError> {
+        if folder.purpose == FolderUse::Inbox {
+            return Err(SetError::forbidden("the inbox stays where it is"));
+        }
+        if parent
+            .is_some_and(|parent| parent.id == folder.id || is_below(&parent.name, &folder.name))
+        {
+            return Err(SetError::invalid("parentId", "a folder cannot lie below itself"));
+        }
+        // those below it go where it goes
+        let all = self.mail.all_folders().await?;
+        all.iter()
+            .filter(|one| one.id == folder.id || is_below(&one.name, &folder.name))
+            .try_for_each(|one| self.manages(one))?;
+        let (from, to) =
+            (folder.name.clone(), self.full_name(parent.map(|parent| &*parent.name), name)?);
+        let what = format!("Renamed the folder {from} to {to}");
+        self.ask(Request::RenameFolder {
+            mailbox: self.mail.account.mailbox(),
+            from,
+            to: to.clone(),
+        })
+        .await?;
+        deeds::note(&self.mail, Deed { what, ..Deed::default() }).await;
+        Ok(to)
+    }
+
+    async fn destroy(&self, id: &str, with_emails: bool) -> Result<(), SetError> {
+        let (mail, folder) = (&self.mail, self.folder(id).ok_or_else(SetError::not_found)?);
+        self.manages(folder)?;
+        if folder.purpose == FolderUse::Inbox {
+            return Err(SetError::forbidden("the inbox stays where it is"));
+        }
+        if self.seen.iter().any(|one| is_below(&one.folder.name, &folder.name)) {
+            return Err(has_child());
+        }
+        if folder.exists > folder.deleted && !with_emails {
+            return Err(SetError::new("mailboxHasEmail", "there are messages in it"));
+        }
+        let (mailbox, name) = (mail.account.mailbox(), folder.name.clone());
+        self.ask(Request::RemoveFolder { mailbox, name: name.clone() }).await?;
+        // IMAP would keep the subscription; and no folder gets its number again, so rights that stay behind give nothing
+        let _ = self.ask(Request::Subscribe { mailbox, name, subscribed: false }).await;
+        let _ =
+            self.decide(mail.context.directory.unshare(mail.account.owner.id, folder.id.0)).await;
+        deeds::note(
+            mail,
+            Deed { what: format!("Removed the folder {}", folder.name), ..Deed::default() },
+        )
+        .await;
+        Ok(())
+    }
+}
+
+fn subscribed(value: &Value) -> Result<bool, SetError> {
+    value
+        .as_bool()
+        .or(value.is_null().then_some(true))
+        .ok_or_else(|| SetError::invalid("isSubscribed", "it is true or false"))
+}
+
+fn exists() -> SetError {
+    SetError::new("alreadyExists", "there is a folder of this name")
+}
+
+fn has_child() -> SetError {
+    SetError::new("mailboxHasChild", "there are folders below it")
+}

@@ -1,0 +1,9 @@
+//! Messages as JSON and back. No store, no clock.
+
+pub(super) mod compose;
+pub(super) mod fields;
+mod letter;
+pub(super) mod properties;
+pub(super) mod write;
+
+pub(super) use letter::{Leaf, Letter, content_id, media_type, shown_type};

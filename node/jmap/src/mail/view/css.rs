@@ -1,0 +1,192 @@
+//! Styles of a message, without anything that asks for an address of its choice.
+//!
+//! The policy of the view forbids other hosts but not our own, so every function is looked at here. That is done on what is written
+//! out, where no comment or escape is left to hide a name.
+
+/// Functions that ask for nothing. Without a name it is a bracket.
+const FUNCTIONS: [&str; 44] = [
+    "",
+    "and",
+    "or",
+    "not",
+    "is",
+    "where",
+    "has",
+    "lang",
+    "dir",
+    "media",
+    "supports",
+    "nth-child",
+    "nth-of-type",
+    "nth-last-child",
+    "nth-last-of-type",
+    "rgb",
+    "rgba",
+    "hsl",
+    "hsla",
+    "oklch",
+    "color-mix",
+    "light-dark",
+    "calc",
+    "min",
+    "max",
+    "clamp",
+    "var",
+    "minmax",
+    "repeat",
+    "rect",
+    "counter",
+    "linear-gradient",
+    "radial-gradient",
+    "conic-gradient",
+    "repeating-linear-gradient",
+    "-webkit-linear-gradient",
+    "translate",
+    "translatex",
+    "translatey",
+    "rotate",
+    "scale",
+    "scalex",
+    "scaley",
+    "cubic-bezier",
+];
+
+/// What is done to styles besides.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Manner {
+    /// Rules for a dark screen hold.
+    pub(super) is_dark: bool,
+    pub(super) without_colours: bool,
+    /// Everything stays where it stands in the text.
+    pub(super) in_place: bool,
+}
+
+/// `picture` gives the address that stands for one in the styles, of characters that need no quotes.
+pub(super) fn cleaned(
+    css: &str,
+    manner: Manner,
+    picture: &mut dyn FnMut(&str) -> Option<String>,
+) -> String {
+    let plain = without_rules(&unescaped(css));
+    let (mut out, mut rest) = (String::with_capacity(plain.len()), plain.as_str());
+    while let Some((before, behind)) = rest.split_once('(') {
+        out += before;
+        rest = behind;
+        let name =
+            out.trim_end_matches(|c: char| c.is_ascii_alphanumeric() || "-_".contains(c)).len();
+        if out[name..].eq_ignore_ascii_case("url") {
+            let (address, behind) = rest.split_once(')').unwrap_or((rest, ""));
+            out.truncate(name);
+            out += &picture(address.trim().trim_matches(['"', '\'']))
+                .map_or_else(|| "none ".into(), |own| format!("url({own})"));
+            rest = behind;
+        } else if FUNCTIONS.iter().any(|known| known.eq_ignore_ascii_case(&out[name..])) {
+            out.push('(');
+        } else {
+            out += " (";
+        }
+    }
+    out += rest;
+    out.split_inclusive([';', '{', '}']).map(|piece| declared(piece, manner)).collect()
+}
+
+/// Without comments, `<`, and escapes of what could be part of a name.
+fn unescaped(css: &str) -> String {
+    let css = css.replace("<!--", " ").replace("-->", " ");
+    let (mut out, mut rest) = (String::with_capacity(css.len()), css.as_str());
+    while let Some(c) = rest.chars().next() {
+        rest = &rest[c.len_utf8()..];
+        match c {
+            '/' if rest.starts_with('*') => {
+                rest = rest[1..].split_once("*/").map_or("", |(_, behind)| behind);
+                out.push(' ');
+            }
+            '\\' if rest.starts_with([':', '/', '.', '%', '[', ']', '#', '!', ',']) => {
+                out.extend(["\\", &rest[..1]]);
+                rest = &rest[1..];
+            }
+            '\\' => {
+                let digits = rest.bytes().take(6).take_while(u8::is_ascii_hexdigit).count();
+                let code = u32::from_str_radix(&rest[..digits], 16).ok().and_then(char::from_u32);
+                out.extend(code.filter(|c| !c.is_ascii()));
+                rest = &rest[digits..];
+            }
+            '<' | '\0' => out.push(' '),
+            c => out.push(c),
+        }
+    }
+    out
+}
+
+/// Without other sheets and fonts: the policy would refuse them, and the browser would report that.
+fn without_rules(css: &str) -> String {
+    let lower = css.to_ascii_lowercase();
+    let (mut out, mut at) = (String::with_capacity(css.len()), 0);
+    while let Some(found) = lower[at..].find('@') {
+        out += &css[at..at + found];
+        at += found;
+        let rest = &lower[at..];
+        let behind = |from: usize, end: char| {
+            rest[from..].find(end).map_or(rest.len(), |end| from + end + 1)
+        };
+        let length = match () {
+            () if rest.starts_with("@font-face") => behind(0, '}'),
+            () if rest.starts_with("@import") => {
+                // addresses of fonts have semicolons in them
+                let open = rest.find([';', '(', '"', '\'']).unwrap_or(0);
+                match rest.as_bytes()[open] {
+                    b'(' => behind(behind(open, ')'), ';'),
+                    quote @ (b'"' | b'\'') => behind(behind(open + 1, char::from(quote)), ';'),
+                    b';' => open + 1,
+                    _ => rest.len(),
+                }
+            }
+            () => {
+                out.push('@');
+                at += 1;
+                continue;
+            }
+        };
+        // what is left on both sides makes no new name
+        out.push(' ');
+        at += length;
+    }
+    out + &css[at..]
+}
+
+/// A declaration, or what stands before a block, with the sign that ends it.
+fn declared(piece: &str, manner: Manner) -> String {
+    let lower = piece.to_ascii_lowercase();
+    if piece.ends_with('{') {
+        if !lower.contains("prefers-color-scheme") {
+            return piece.to_owned();
+        }
+        // what the page says counts, not the system
+        let holds = |is_dark| if is_dark == manner.is_dark { "min-width:0" } else { "max-width:0" };
+        let tight = lower.replace(": ", ":");
+        return tight
+            .replace("prefers-color-scheme:dark", holds(true))
+            .replace("prefers-color-scheme:light", holds(false));
+    }
+    let (name, value) = lower.split_once(':').unwrap_or_default();
+    let is_dropped = match name.trim() {
+        // the frame is as high as what is in it
+        "height" | "min-height" => value.contains("vh"),
+        "color-scheme" => true,
+        "position" | "z-index" | "transform" | "translate" => manner.in_place,
+        name => manner.without_colours && (name == "color" || name.starts_with("background")),
+    };
+    match is_dropped {
+        true if piece.ends_with([';', '}']) => piece[piece.len() - 1..].to_owned(),
+        true => String::new(),
+        false => piece.to_owned(),
+    }
+}
+
+/// Whether styles choose a colour for text or for what is behind it.
+pub(super) fn has_colours(css: &str) -> bool {
+    let names = css.split([';', '{', '}']).filter_map(|piece| piece.split_once(':'));
+    names
+        .map(|(name, _)| name.trim().to_ascii_lowercase())
+        .any(|name| name == "color" || name.starts_with("background"))
+}

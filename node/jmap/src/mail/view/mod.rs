@@ -1,0 +1,112 @@
+//! The one way in which mail is shown: sanitised here, at an address of its own, under a policy of its own.
+
+mod css;
+mod document;
+mod links;
+mod pictures;
+mod plain;
+mod remote;
+mod tags;
+#[cfg(test)]
+mod tests;
+mod tidy;
+
+use std::sync::Arc;
+
+use axum::{
+    extract::{Path, Query, State},
+    http::header,
+    response::{Html, IntoResponse, Response},
+};
+use posthouse_store::{Email, FolderUse};
+use serde::Deserialize;
+
+pub(super) use document::{Document, Look, quoted, survey, words};
+pub(super) use pictures::{Place, Survey};
+pub use remote::Web;
+pub(super) use remote::picture;
+pub(super) use tags::escaped;
+
+use super::{
+    Mail, blobs,
+    message::Letter,
+    transfer::{Failure, turn},
+    work::apart,
+};
+use crate::{
+    codec::MethodError,
+    serve::{Context, Viewer},
+};
+
+/// No script and nothing from elsewhere. The same origin lets the page read the height, and pictures come with the cookie.
+const POLICY: &str = "sandbox allow-same-origin allow-popups allow-popups-to-escape-sandbox; default-src 'none'; \
+    style-src 'unsafe-inline'; img-src 'self' data:; form-action 'none'; base-uri 'none'; frame-ancestors 'self'";
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Wishes {
+    remote: u8,
+    dark: u8,
+    whole: u8,
+    print: u8,
+    thread: u8,
+    lang: String,
+}
+
+pub(super) async fn answer(
+    State(context): State<Arc<Context>>,
+    viewer: Viewer,
+    Path((account, id)): Path<(String, String)>,
+    Query(wishes): Query<Wishes>,
+) -> Result<Response, Failure> {
+    let _turn = turn(&context, &viewer, "views").await?;
+    let mail = Mail::named(&context, &viewer, &account).await?;
+    let email = mail.email(&id).await?.ok_or_else(Failure::not_found)?;
+    let Wishes { remote, dark, whole, print, thread, lang } = wishes;
+    let look = Look {
+        remote: remote > 0,
+        dark,
+        whole: whole > 0,
+        print: print > 0,
+        is_german: lang.starts_with("de"),
+    };
+    let emails =
+        if look.print && thread > 0 { conversation(&mail, email).await? } else { vec![email] };
+    let mut document = Document::new(look, emails.len() > 1);
+    for email in emails {
+        let Some(bytes) = mail.bytes(&email).await? else { continue };
+        let place = mail.place(blobs::of_email(email.id));
+        let add = move || {
+            document.add(&Letter::read(bytes), &place);
+            document
+        };
+        document = apart(&context, &viewer, add).await?;
+    }
+    // the browser's dialogue for printing counts as a modal one
+    let policy = if look.print {
+        POLICY.replacen("sandbox ", "sandbox allow-modals ", 1)
+    } else {
+        POLICY.to_owned()
+    };
+    let headers = [
+        (header::CONTENT_SECURITY_POLICY, policy.as_str()),
+        (header::X_FRAME_OPTIONS, "SAMEORIGIN"),
+        (header::X_DNS_PREFETCH_CONTROL, "off"),
+    ];
+    Ok((headers, Html(document.finish())).into_response())
+}
+
+/// The thread of an email in order, without what was thrown away or is not written yet.
+async fn conversation(mail: &Mail, email: Email) -> Result<Vec<Email>, MethodError> {
+    let ids =
+        mail.emails.threads(vec![email.thread]).await?.value.pop().map(|thread| thread.emails);
+    let mut all = mail.emails.get(ids.unwrap_or_else(|| vec![email.id]), false).await?.value;
+    let mut aside = mail.emails.folders().await?.value;
+    aside.retain(|one| {
+        matches!(one.folder.purpose, FolderUse::Trash | FolderUse::Junk | FolderUse::Drafts)
+    });
+    all.retain(|one| {
+        one.folder == email.folder || aside.iter().all(|aside| aside.folder.id != one.folder)
+    });
+    Ok(all)
+}

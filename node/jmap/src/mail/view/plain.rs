@@ -1,0 +1,81 @@
+//! Plain text as HTML: lines that find their own direction, quotations, links.
+
+use super::tags::escaped;
+
+/// Deepest quotation that is shown as one.
+const MAX_LEVEL: usize = 12;
+
+/// `flowed`: lines that end with a space go on (RFC 3676), with or without it.
+pub(super) fn html(text: &str, flowed: Option<bool>) -> String {
+    let mut out = String::from("<div style=\"white-space:pre-wrap;overflow-wrap:anywhere\">");
+    let (mut level, mut lines) = (0, text.trim_end().lines().map(quoted).peekable());
+    while let Some((depth, first)) = lines.next() {
+        let mut line = first.to_owned();
+        while let Some(drops_space) = flowed.filter(|_| line.ends_with(' ') && line != "-- ")
+            && let Some((_, next)) = lines.next_if(|(next, _)| *next == depth)
+        {
+            line.truncate(line.len() - usize::from(drops_space));
+            line += next;
+            if next.is_empty() {
+                break;
+            }
+        }
+        out += &"<blockquote type=\"cite\">".repeat(depth.saturating_sub(level));
+        out += &"</blockquote>".repeat(level.saturating_sub(depth));
+        level = depth;
+        out.extend([
+            "<div dir=\"auto\">",
+            &if line.is_empty() { "<br>".into() } else { linked(&line) },
+            "</div>",
+        ]);
+    }
+    out + &"</blockquote>".repeat(level) + "</div>"
+}
+
+/// How often a line is quoted, and the rest of it.
+fn quoted(mut line: &str) -> (usize, &str) {
+    let mut depth = 0;
+    while let Some(rest) = line.strip_prefix('>').filter(|_| depth < MAX_LEVEL) {
+        (depth, line) = (depth + 1, rest.strip_prefix(' ').unwrap_or(rest));
+    }
+    (depth, line)
+}
+
+fn linked(line: &str) -> String {
+    let ends = |c: char| c.is_whitespace() || "<>\"".contains(c);
+    let mut out = String::new();
+    for piece in line.split_inclusive(ends) {
+        let from = piece.len() - piece.trim_start_matches(['(', '[', '\'']).len();
+        let mut word = piece[from..].trim_end_matches(|c: char| ends(c) || ".,;:!?]'".contains(c));
+        if !word.contains('(') {
+            word = word.trim_end_matches([')', '.', ',']);
+        }
+        match target(word) {
+            Some(target) => {
+                let (before, behind) =
+                    (escaped(&piece[..from]), escaped(&piece[from + word.len()..]));
+                out += &format!(
+                    "{before}<a href=\"{}\">{}</a>{behind}",
+                    escaped(&target),
+                    escaped(word)
+                );
+            }
+            None => out += &escaped(piece),
+        }
+    }
+    out
+}
+
+fn target(word: &str) -> Option<String> {
+    let is_address = |(local, host): (&str, &str)| {
+        let is_plain = |text: &str| text.chars().all(|c| c.is_alphanumeric() || "._+-".contains(c));
+        !local.is_empty() && host.contains('.') && is_plain(local) && is_plain(host)
+    };
+    match word {
+        _ if ["https://", "http://", "mailto:"].iter().any(|start| word.starts_with(start)) => {
+            Some(word.into())
+        }
+        _ if word.starts_with("www.") => Some(format!("https://{word}")),
+        _ => word.split_once('@').is_some_and(is_address).then(|| format!("mailto:{word}")),
+    }
+}

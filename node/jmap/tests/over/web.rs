@@ -1,0 +1,44 @@
+//! A web that exists in this file only: no test opens a connection.
+
+use std::net::{IpAddr, SocketAddr};
+
+use axum::{
+    body::Bytes,
+    http::{Response, Uri},
+};
+use futures_util::future::BoxFuture;
+
+pub const GIF: &str = "GIF89a as far as anybody looks";
+
+/// Every address has a picture, so that only the guard keeps one from being shown.
+pub struct Pretended;
+
+impl posthouse_jmap::Web for Pretended {
+    fn addresses<'a>(&'a self, host: &'a str) -> BoxFuture<'a, Vec<IpAddr>> {
+        let all: &[&str] = match host {
+            "pictures.example" => &["192.0.2.1"],
+            "both.example" => &["10.0.0.1", "192.0.2.1"],
+            "inside.example" => &["10.0.0.1", "::ffff:127.0.0.1"],
+            "mail.example.test" | "us.example" => &["192.0.2.25"],
+            _ => &[],
+        };
+        Box::pin(async { all.iter().map(|one| one.parse().unwrap()).collect() })
+    }
+
+    fn get(
+        &self,
+        address: SocketAddr,
+        uri: Uri,
+        _: usize,
+    ) -> BoxFuture<'_, Option<Response<Bytes>>> {
+        let answer = Response::builder().header("content-type", "image/gif");
+        let answer = match uri.path() {
+            "/to" => answer.status(302).header("location", uri.query().unwrap()).body("".into()),
+            "/circle" => answer.status(302).header("location", "/circle").body("".into()),
+            "/drawing" => answer.body("<svg onload='alert(1)'/>".into()),
+            "/missing" => answer.status(404).body(GIF.into()),
+            _ => answer.body(format!("{GIF} from {address}").into()),
+        };
+        Box::pin(async { answer.ok() })
+    }
+}

@@ -1,0 +1,61 @@
+//! What is in a part: without its transfer encoding, and as text.
+
+use std::borrow::Cow;
+
+use mail_parser::decoders::base64::base64_decode;
+
+use crate::{Part, charset, quoted_printable};
+
+impl Part {
+    /// Its bytes within the message that it is a part of. An encoding that nobody knows is taken for none.
+    pub fn content<'a>(&self, message: &'a [u8]) -> Cow<'a, [u8]> {
+        let raw = message.get(self.body as usize..self.end as usize).unwrap_or_default();
+        match self.encoding.as_str() {
+            "base64" => base64_decode(raw).unwrap_or_else(|| base64(raw)).into(),
+            "quoted-printable" => quoted_printable(raw).into(),
+            _ => raw.into(),
+        }
+    }
+
+    /// In its charset; where that is unknown or does not fit, UTF-8 or Windows-1252.
+    pub fn text(&self, message: &[u8]) -> String {
+        let bytes = self.content(message);
+        // many programs say ASCII and write UTF-8
+        let name = self.param("charset").filter(|name| !name.eq_ignore_ascii_case("us-ascii"));
+        let named = name.as_ref().and_then(|name| charset::decode(name.as_bytes(), &bytes));
+        match (named, std::str::from_utf8(&bytes)) {
+            (Some(text), _) if !text.contains(char::REPLACEMENT_CHARACTER) => text,
+            (_, Ok(text)) => text.to_owned(),
+            // one broken letter is no reason to misread the others
+            (Some(text), _) if charset::is_mostly_good(&text) => text,
+            _ => charset::Charset::of(&[]).decode(&bytes).into_owned(),
+        }
+    }
+}
+
+/// Decodes base64 (RFC 2045 §6.8): what is not in the alphabet is skipped.
+pub fn base64(raw: &[u8]) -> Vec<u8> {
+    let mut out = Vec::with_capacity(raw.len() / 4 * 3);
+    let (mut bits, mut count) = (0u32, 0);
+    for byte in raw {
+        let value = match byte {
+            b'A'..=b'Z' => byte - b'A',
+            b'a'..=b'z' => byte - b'a' + 26,
+            b'0'..=b'9' => byte - b'0' + 52,
+            b'+' => 62,
+            b'/' => 63,
+            b'=' => {
+                (bits, count) = (0, 0);
+                continue;
+            }
+            _ => continue,
+        };
+        bits = bits << 6 | u32::from(value);
+        count += 6;
+        if count >= 8 {
+            count -= 8;
+            out.push((bits >> count) as u8);
+        }
+    }
+    out
+}

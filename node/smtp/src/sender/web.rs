@@ -1,0 +1,94 @@
+//! Asking a server of the web at an address that the caller has checked.
+
+use std::{
+    net::{IpAddr, SocketAddr},
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use http_body_util::{BodyExt, Empty, Limited};
+use hyper::{Request, Response, Uri, client::conn::http1, header};
+use hyper_util::rt::TokioIo;
+use rustls_pki_types::ServerName;
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::TcpStream,
+    time::timeout,
+};
+use tokio_rustls::TlsConnector;
+
+use super::{Resolver, tls};
+
+/// Then the next address of a host gets its turn.
+const CONNECT: Duration = Duration::from_secs(4);
+
+/// The web, for those who fetch pictures.
+pub struct Web {
+    resolver: Resolver,
+    tls: OnceLock<Result<Arc<rustls::ClientConfig>, String>>,
+}
+
+impl Web {
+    /// Believes whom the system believes.
+    pub fn new(resolver: Resolver) -> Self {
+        Self { resolver, tls: OnceLock::new() }
+    }
+
+    /// All addresses of a host, those inside too.
+    pub async fn addresses(&self, host: &str) -> Vec<IpAddr> {
+        self.resolver.addresses(host).await.unwrap_or_default()
+    }
+
+    /// An answer of at most so many bytes. Redirects are not followed.
+    pub async fn get(
+        &self,
+        address: SocketAddr,
+        uri: &Uri,
+        most: usize,
+    ) -> Result<Response<Bytes>, String> {
+        let stream =
+            timeout(CONNECT, TcpStream::connect(address)).await.map_err(text)?.map_err(text)?;
+        match uri.scheme_str() {
+            Some("http") => ask(stream, uri, most).await,
+            _ => {
+                ask_by_tls(stream, self.tls.get_or_init(|| tls::checked("")).clone()?, uri, most)
+                    .await
+            }
+        }
+    }
+}
+
+fn text(error: impl std::fmt::Display) -> String {
+    error.to_string()
+}
+
+pub(super) async fn ask_by_tls(
+    stream: TcpStream,
+    tls: Arc<rustls::ClientConfig>,
+    uri: &Uri,
+    most: usize,
+) -> Result<Response<Bytes>, String> {
+    let name = ServerName::try_from(uri.host().unwrap_or_default().to_owned()).map_err(text)?;
+    ask(TlsConnector::from(tls).connect(name, stream).await.map_err(text)?, uri, most).await
+}
+
+async fn ask(
+    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+    uri: &Uri,
+    most: usize,
+) -> Result<Response<Bytes>, String> {
+    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(text)?;
+    tokio::spawn(connection);
+    let request = Request::get(uri.path_and_query().map_or("/", |path| path.as_str()))
+        .header(header::HOST, uri.host().unwrap_or_default())
+        .header(header::USER_AGENT, "Mozilla/5.0 (compatible; Posthouse)")
+        .header(header::ACCEPT, "*/*")
+        .body(Empty::<Bytes>::new())
+        .map_err(text)?;
+    let (head, body) = sender.send_request(request).await.map_err(text)?.into_parts();
+    Ok(Response::from_parts(
+        head,
+        Limited::new(body, most).collect().await.map_err(text)?.to_bytes(),
+    ))
+}
