@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
-    Mail, filter, ids,
+    Mail, filter, ids, mailbox,
     message::{Letter, fields},
     view::{self, escaped},
     work::apart,
@@ -24,8 +24,25 @@ const MAX_SNIPPET: usize = 255;
 /// Bytes before the first hit.
 const LEAD: usize = 40;
 
+/// The pages ask for the inbox before they know its id: `{"inMailboxRole": "inbox"}` becomes `inMailbox`.
+async fn name_role(mail: &Mail, filter: &mut Object) -> Result<(), MethodError> {
+    let Some(role) = filter.get("inMailboxRole").filter(|_| filter.len() == 1).cloned() else {
+        return Ok(());
+    };
+    let folders = mailbox::records(mail, &mail.emails.folders().await?.value);
+    let found = folders.iter().find(|folder| role.is_string() && folder["role"] == role);
+    let id = found.map_or_else(|| json!(""), |folder| folder["id"].clone());
+    filter.clear();
+    filter.insert("inMailbox".to_owned(), id);
+    Ok(())
+}
+
 pub(super) async fn query(call: &mut Call, all: Object) -> Answer {
-    let Query { filter, sort, window } = Query::read(&all)?;
+    let Query { mut filter, sort, window } = Query::read(&all)?;
+    let mail = Mail::of(call).await?;
+    if let Some(filter) = &mut filter {
+        name_role(&mail, filter).await?;
+    }
     let no_anchor = || MethodError::new("anchorNotFound", "");
     let start = match &window.anchor {
         Some(id) => Start::Anchor(
@@ -47,7 +64,7 @@ pub(super) async fn query(call: &mut Call, all: Object) -> Answer {
         limit: window.most() as u32,
         total: window.wants_total(),
     };
-    let (mail, mut round) = (Mail::of(call).await?, 0);
+    let mut round = 0;
     let found = loop {
         round += 1;
         match mail.emails.query(query.clone()).await {
