@@ -365,6 +365,7 @@ impl Starter {
             env: env.clone(),
             host: host.clone(),
             zones: zones(),
+            post: smtp.clone(),
             shared: posthouse_jmap::Shared::default(),
             web,
         };

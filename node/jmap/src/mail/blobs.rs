@@ -42,6 +42,9 @@ pub(crate) async fn read(mail: &Mail, id: &str) -> Result<Option<Bytes>, MethodE
             Some(email) => mail.bytes(&email).await?,
             None => None,
         },
+        Some(("s", _)) if mail.account.is_own() => {
+            crate::sending::script_blob(&mail.context, &mail.viewer, id).map(Bytes::from)
+        }
         Some(("u", hash)) => match blake3::Hash::from_hex(hash) {
             Ok(hash) => {
                 mail.body(mail.context.own_account(&mail.viewer).mailbox(), BodyHash(hash.into()))

@@ -46,6 +46,8 @@ pub struct Context {
     pub host: String,
     /// Time zones, with the one that counts where a calendar names none.
     pub zones: Zones,
+    /// Takes the mail that users send.
+    pub post: Arc<dyn posthouse_store::PostOffice>,
     /// What all requests have in common.
     pub shared: Shared,
     /// For pictures that mail names.

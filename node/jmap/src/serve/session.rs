@@ -56,28 +56,33 @@ impl Context {
         all.chain([(CORE, json!({}))]).map(|(name, value)| (name.to_owned(), value)).collect()
     }
 
+    fn account_name(&self, account: &Account) -> String {
+        let address = self.directory.address_of(&account.owner);
+        address.unwrap_or_else(|| account.owner.display_name.clone())
+    }
+
+    /// An Account object.
+    pub(crate) fn described(&self, viewer: &Viewer, account: &Account) -> Value {
+        json!({
+            "name": self.account_name(account),
+            "isPersonal": account.is_own(),
+            "isReadOnly": false,
+            "accountCapabilities": self.capabilities_of(viewer, account),
+        })
+    }
+
     /// Without its addresses.
     pub(super) fn session(&self, viewer: &Viewer) -> Value {
-        let name = |account: &Account| {
-            let address = self.directory.address_of(&account.owner);
-            address.unwrap_or_else(|| account.owner.display_name.clone())
-        };
-        let describe = |account: &Account| {
-            let described = json!({
-                "name": name(account),
-                "isPersonal": account.is_own(),
-                "isReadOnly": false,
-                "accountCapabilities": self.capabilities_of(viewer, account),
-            });
-            (account.id(), described)
-        };
+        let describe = |account: &Account| (account.id(), self.described(viewer, account));
         let own = self.own_account(viewer);
+        let known = self.capabilities();
         let primary = self.capabilities_of(viewer, &own).into_iter();
+        let primary = primary.filter(|(name, _)| known.contains_key(name));
         let mut session = json!({
-            "capabilities": self.capabilities(),
+            "capabilities": known.clone(),
             "accounts": self.accounts(viewer).iter().map(describe).collect::<Object>(),
             "primaryAccounts": primary.map(|(name, _)| (name, json!(own.id()))).collect::<Object>(),
-            "username": name(&own),
+            "username": self.account_name(&own),
         });
         session["state"] = json!(blake3::hash(session.to_string().as_bytes()).to_hex()[..16]);
         session

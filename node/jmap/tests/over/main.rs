@@ -2,5 +2,6 @@
 #![allow(clippy::unwrap_used, unreachable_pub)] // a test fails by panicking
 
 mod requests;
+mod sending;
 mod support;
 mod web;

@@ -94,6 +94,7 @@ impl Site {
             env,
             host,
             zones: Zones::default(),
+            post: Arc::new(crate::sending::Counter(stores.clone())),
             shared: posthouse_jmap::Shared::default(),
             web: Arc::new(crate::web::Pretended),
         }));

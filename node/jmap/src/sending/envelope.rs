@@ -1,0 +1,83 @@
+//! The envelope of a submission: as the client gives it, or as the message says (RFC 8621 §7).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use posthouse_cluster::Timestamp;
+use posthouse_store::{EnvelopeAddress, MailAddress, MailEnvelope};
+use serde::{Deserialize, Serialize};
+
+use crate::codec::{SetError, read_date};
+
+/// Most seconds for which a message is held.
+pub(super) const MAX_DELAY: u64 = 366 * 24 * 3600;
+/// Parameters of RFC 4865.
+const HOLD_FOR: &str = "HOLDFOR";
+const HOLD_UNTIL: &str = "HOLDUNTIL";
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Envelope {
+    pub(super) mail_from: Address,
+    pub(super) rcpt_to: Vec<Address>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Address {
+    pub(super) email: String,
+    parameters: Option<BTreeMap<String, Option<String>>>,
+}
+
+impl Address {
+    fn plain(email: String) -> Self {
+        Self { email, parameters: None }
+    }
+
+    fn parameter(&self, wanted: &str) -> Option<&str> {
+        let mut all = self.parameters.iter().flatten();
+        let (_, value) = all.find(|(name, _)| name.eq_ignore_ascii_case(wanted))?;
+        Some(value.as_deref().unwrap_or_default())
+    }
+
+    /// Without the parameters that say when it goes.
+    pub(super) fn for_smtp(&self) -> EnvelopeAddress {
+        let is_hold =
+            |name: &str| [HOLD_FOR, HOLD_UNTIL].iter().any(|one| one.eq_ignore_ascii_case(name));
+        let all = self.parameters.clone().into_iter().flatten();
+        let parameters = all.filter(|(name, _)| !is_hold(name)).collect();
+        EnvelopeAddress { address: self.email.clone(), parameters }
+    }
+}
+
+impl Envelope {
+    /// From the identity's address to all whom the message names, each once.
+    pub(super) fn of(identity: &str, fields: &MailEnvelope) -> Self {
+        let written =
+            |one: &MailAddress| Some(format!("{}@{}", one.mailbox.as_ref()?, one.host.as_ref()?));
+        let all = [&fields.to, &fields.cc, &fields.bcc].into_iter().flatten().filter_map(written);
+        let mut seen = BTreeSet::new();
+        let rcpt_to = all.filter(|one| seen.insert(one.clone())).map(Address::plain).collect();
+        Self { mail_from: Address::plain(identity.to_owned()), rcpt_to }
+    }
+
+    /// When it goes; `None`: at once.
+    pub(super) fn until(&self, now: Timestamp) -> Result<Option<Timestamp>, SetError> {
+        let invalid = |why: &str| SetError::invalid("envelope", why);
+        let until = match [HOLD_FOR, HOLD_UNTIL].map(|name| self.mail_from.parameter(name)) {
+            [None, None] => return Ok(None),
+            [Some(seconds), None] => {
+                let seconds: u32 = seconds.parse().map_err(|_| invalid("HOLDFOR is seconds"))?;
+                now.0 + u64::from(seconds) * 1000
+            }
+            [None, Some(date)] => {
+                let at =
+                    read_date(date).ok_or_else(|| invalid("HOLDUNTIL is a date of RFC 3339"))?;
+                u64::try_from(at).unwrap_or(0) * 1000
+            }
+            [Some(_), Some(_)] => return Err(invalid("HOLDFOR or HOLDUNTIL, not both")),
+        };
+        if until > now.0 + MAX_DELAY * 1000 {
+            return Err(invalid(&format!("a message is held for {MAX_DELAY} seconds at most")));
+        }
+        Ok((until > now.0).then_some(Timestamp(until)))
+    }
+}

@@ -1,0 +1,95 @@
+//! `/query` over records that are all at hand.
+
+use std::cmp::Ordering;
+
+use serde_json::Value;
+
+use crate::{
+    codec::{MethodError, Object, Query},
+    serve::Answer,
+};
+
+/// Most operators and conditions of a filter.
+const MAX_NODES: usize = 100;
+
+/// What a condition of this name and value asks of a record; `None`: there is no such condition.
+pub(super) type Condition = fn(&str, &Value, &Value) -> Option<bool>;
+
+/// Whether a property is a text that has this one in it, in any case.
+pub(super) fn contains(property: &Value, text: &Value) -> Option<bool> {
+    let text = text.as_str()?.to_lowercase();
+    Some(property.as_str().is_some_and(|whole| whole.to_lowercase().contains(&text)))
+}
+
+/// Whether a property is one of a list.
+pub(super) fn among(property: &Value, list: &Value) -> Option<bool> {
+    Some(list.as_array()?.contains(property))
+}
+
+/// Refuses a filter that is too large or not understood, also where there is no record to try it on.
+pub(super) fn check(
+    query: &Query,
+    condition: Condition,
+    orders: &[&str],
+) -> Result<(), MethodError> {
+    if let Some(key) = query.sort.iter().find(|key| !orders.contains(&key.property.as_str())) {
+        return Err(MethodError::new("unsupportedSort", key.property.clone()));
+    }
+    let holds = |filter| holds(filter, condition, &Value::Null, &mut { MAX_NODES });
+    match query.filter.as_ref().map(holds) {
+        Some(None) => Err(MethodError::new("unsupportedFilter", "")),
+        _ => Ok(()),
+    }
+}
+
+/// Whether a record is wanted by a query that was checked.
+pub(super) fn is_wanted(query: &Query, condition: Condition, record: &Value) -> bool {
+    let holds = |filter| holds(filter, condition, record, &mut { MAX_NODES });
+    query.filter.as_ref().is_none_or(|filter| holds(filter) == Some(true))
+}
+
+fn holds(filter: &Object, condition: Condition, record: &Value, left: &mut usize) -> Option<bool> {
+    *left = left.checked_sub(1)?;
+    let Some(operator) = filter.get("operator") else {
+        let mut given = filter.iter().filter(|(_, value)| !value.is_null());
+        return given
+            .try_fold(true, |all, (name, value)| Some(condition(name, value, record)? && all));
+    };
+    let parts = filter.get("conditions")?.as_array()?;
+    let mut holding = 0;
+    for part in parts {
+        holding += usize::from(holds(part.as_object()?, condition, record, left)?);
+    }
+    match operator.as_str()? {
+        "AND" => Some(holding == parts.len()),
+        "OR" => Some(holding > 0),
+        "NOT" => Some(holding == 0),
+        _ => None,
+    }
+}
+
+/// Filters, sorts and cuts. Records that the order does not tell apart stay as they come.
+pub(super) fn answer(
+    query: &Query,
+    (condition, orders): (Condition, &[&str]),
+    state: &str,
+    mut records: Vec<Value>,
+) -> Answer {
+    check(query, condition, orders)?;
+    records.retain(|record| is_wanted(query, condition, record));
+    records.sort_by(|one, other| {
+        let mut keys = query.sort.iter().map(|key| {
+            let order = compare(&one[&key.property], &other[&key.property]);
+            if key.is_ascending() { order } else { order.reverse() }
+        });
+        keys.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
+    });
+    let ids = records.iter().filter_map(|record| record["id"].as_str().map(str::to_owned));
+    query.window.cut(state, &ids.collect::<Vec<_>>())
+}
+
+fn compare(one: &Value, other: &Value) -> Ordering {
+    let key =
+        |value: &Value| (value.as_bool(), value.as_u64(), value.as_str().map(str::to_lowercase));
+    key(one).cmp(&key(other))
+}

@@ -1,0 +1,75 @@
+//! How full a mailbox is (RFC 9425).
+
+use posthouse_store::{Request, Response};
+use serde_json::{Value, json};
+
+use super::{get_among, listing, state_of};
+use crate::{
+    codec::{Changes, MethodError, Object, Query},
+    serve::{Account, Answer, Call, Context},
+};
+
+const PROPERTIES: [&str; 10] = [
+    "id",
+    "resourceType",
+    "used",
+    "hardLimit",
+    "scope",
+    "name",
+    "types",
+    "warnLimit",
+    "softLimit",
+    "description",
+];
+
+pub(super) async fn records(
+    context: &Context,
+    account: &Account,
+) -> Result<Vec<Value>, MethodError> {
+    // the store learns of a new limit with the next message
+    let (bytes, items) = context.directory.quota(&account.owner);
+    if bytes.or(items).is_none() {
+        return Ok(Vec::new());
+    }
+    let usage = match context.stores.request(Request::Quota { mailbox: account.mailbox() }).await? {
+        Response::Quota { usage, .. } => usage,
+        Response::Refused(refusal) => return Err(refusal.into()),
+        _ => return Err(MethodError::new("serverFail", "the store gave a wrong answer")),
+    };
+    let name = context.directory.address_of(&account.owner);
+    let record = |(kind, used, limit): (&str, u64, Option<u64>)| {
+        Some(json!({
+            "id": kind, "resourceType": kind, "used": used, "hardLimit": limit?, "scope": "account",
+            "name": name.as_deref().unwrap_or(account.owner.shown_name()),
+            "types": ["Email", "CalendarEvent", "ContactCard"],
+            "warnLimit": null, "softLimit": null, "description": null,
+        }))
+    };
+    let both = [("octets", usage.bytes, bytes), ("count", usage.items, items)];
+    Ok(both.into_iter().filter_map(record).collect())
+}
+
+pub(super) async fn get(call: &mut Call, arguments: Object) -> Answer {
+    get_among(&arguments, &PROPERTIES, records(&call.context, &call.account).await?)
+}
+
+pub(super) async fn changes(call: &mut Call, arguments: Object) -> Answer {
+    let state = state_of(&records(&call.context, &call.account).await?);
+    let mut answer = Changes::read(&arguments)?.none_but(&state)?;
+    answer["updatedProperties"] = Value::Null;
+    Ok(answer)
+}
+
+fn condition(name: &str, value: &Value, record: &Value) -> Option<bool> {
+    match name {
+        "name" => listing::contains(&record[name], value),
+        "scope" | "resourceType" => Some(record[name] == *value),
+        "type" => Some(listing::among(value, &record["types"]) == Some(true)),
+        _ => None,
+    }
+}
+
+pub(super) async fn query(call: &mut Call, arguments: Object) -> Answer {
+    let all = records(&call.context, &call.account).await?;
+    listing::answer(&Query::read(&arguments)?, (condition, &["name", "used"]), &state_of(&all), all)
+}
