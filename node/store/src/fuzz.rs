@@ -42,6 +42,13 @@ pub fn search(message: &[u8]) {
     }
 }
 
+/// Takes any bytes as a message that becomes an email: what is kept of it is small, and its preview is one line.
+pub fn gist(message: &[u8]) {
+    let gist = crate::read::emails::gist::of(message);
+    assert!(gist.links.len() <= 11 && gist.preview.chars().count() <= crate::Email::MAX_PREVIEW);
+    assert!(!gist.preview.contains(char::is_control), "{:?}", gist.preview);
+}
+
 /// Commands to begin with.
 pub fn command_seeds() -> Vec<bytes::Bytes> {
     crate::machine::fuzz::seeds()

@@ -5,6 +5,7 @@
 mod arranging;
 mod changing;
 mod deliveries;
+mod emails;
 mod folders;
 mod heirs;
 mod model;

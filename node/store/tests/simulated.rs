@@ -6,6 +6,7 @@
 //!
 //! What must hold: a message that was acknowledged is there once, with its text; a uid stays that of one message for ever;
 //! an event is there exactly if its invitation went out, once, and no cancellation did;
+//! an email keeps its id and its thread, and stays where it was filed;
 //! settings are linearizable, so that they never go back; and when the faults end, all replicas have the same.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -19,6 +20,8 @@ use rand_chacha::ChaCha12Rng;
 mod clients;
 #[path = "simulated/cluster.rs"]
 mod cluster;
+#[path = "simulated/emails.rs"]
+mod emails;
 #[path = "simulated/faults.rs"]
 mod faults;
 #[path = "simulated/files.rs"]

@@ -9,8 +9,9 @@ use std::{
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use posthouse_cluster::GroupId;
 use posthouse_store::{
-    BodyHash, Export, Exported, FolderId, FolderState, MailboxId, MailboxState, Message, MoveStep,
-    MovedItem, ObjectRow, Position, Property, Refusal, Request, Response, StoreError, Uid,
+    BodyHash, Export, Exported, Folder, FolderId, FolderState, MailboxId, MailboxState, Message,
+    MoveStep, MovedEmail, MovedItem, ObjectRow, Position, Property, Refusal, Request, Response,
+    StoreError, Uid,
 };
 
 use super::BackupError;
@@ -198,6 +199,27 @@ impl<'a> Source<'a> {
             Err(gone) => return Ok(Err(gone)),
         }
         Ok(Ok(()))
+    }
+
+    /// The next emails that a folder had in this state and still has. They are too large to be part of the [`Index`].
+    pub(super) async fn emails(
+        &self,
+        folder: &Folder,
+        after: &mut Position,
+    ) -> Result<Option<Vec<MovedEmail>>, BackupError> {
+        if folder.exists == 0 || self.parts.stores.level() < Request::EMAILS_LEVEL {
+            return Ok(None);
+        }
+        let (mailbox, upto) = (self.mailbox, folder.highest_modseq);
+        let what = Export::Emails { mailbox, folder: folder.id, after: *after, upto };
+        let emails = match self.export(what).await? {
+            Ok(Exported::Emails(emails)) => emails,
+            Ok(_) => return Err(unavailable("an answer of another kind")),
+            Err(Gone) => return Ok(None),
+        };
+        let Some(last) = emails.last() else { return Ok(None) };
+        *after = Position { modseq: last.modseq, uid: last.uid };
+        Ok(Some(emails))
     }
 
     /// Bodies; those of messages that somebody has removed meanwhile are left out.

@@ -7,7 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use posthouse_store::{BodyHash, FolderId, MailboxId, MoveStep, MovedItem};
+use posthouse_store::{BodyHash, FolderId, MailboxId, MoveStep, MovedItem, Position};
 use tokio::{io::AsyncReadExt, sync::mpsc};
 
 use super::{
@@ -117,6 +117,10 @@ impl Writer {
             while items.peek().is_some() {
                 let (some, new) = portion(&mut items, &self.written);
                 self.items(&source, folder.folder.id, some, &new).await?;
+            }
+            let mut after = Position::default();
+            while let Some(emails) = source.emails(&folder.folder, &mut after).await? {
+                self.put(&Record::Emails { folder: folder.folder.id, emails }).await?;
             }
         }
         for (folder, Objects { rows, properties }) in objects {

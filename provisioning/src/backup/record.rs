@@ -3,7 +3,8 @@
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
 use posthouse_store::{
-    FolderId, FolderState, MailboxId, MailboxState, Message, MovedItem, ObjectRow, Property, Store,
+    FolderId, FolderState, MailboxId, MailboxState, Message, MovedEmail, MovedItem, ObjectRow,
+    Property, Store,
 };
 use serde::{Deserialize, Serialize};
 
@@ -72,6 +73,8 @@ pub(super) enum Record {
     Properties { folder: FolderId, properties: Vec<Property> },
     /// What is known of the items of one: events, contacts and the like.
     Objects { folder: FolderId, objects: Vec<ObjectRow> },
+    /// Ids and threads of items of a folder of mail.
+    Emails { folder: FolderId, emails: Vec<MovedEmail> },
 }
 
 impl Record {

@@ -95,6 +95,9 @@ impl<R: AsyncRead + Unpin + Send> Restore<R> {
                 (Some(Record::Objects { folder, objects }), Some(one)) => {
                     one.take(store, Portion::Objects { folder, objects }).await?;
                 }
+                (Some(Record::Emails { folder, emails }), Some(one)) => {
+                    one.take(store, Portion::Emails { folder, emails }).await?;
+                }
                 (Some(Record::MailboxEnd), Some(one)) => {
                     one.end(store).await?;
                     arriving = None;

@@ -231,6 +231,31 @@ async fn calendars_of_people_and_rooms_come_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn emails_come_back_with_their_ids_and_threads_and_programs_begin_anew() {
+    use posthouse_store::{Among, EmailError, Refusal};
+    let [before, after] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (_node, parts) = open(before.path(), 1, 1).await;
+    let [_, anna] = domain(&parts).await;
+    let inbox = folders(&parts, anna).await.iter().find(|one| one.name == "INBOX").unwrap().id;
+    let add = async |parts: &Parts| {
+        append(parts, anna, "INBOX", "Plan\r\nReferences: <first@x>", 9).await;
+        let now = folders(parts, anna).await.into_iter().find(|one| one.id == inbox).unwrap();
+        let emails = parts.stores.emails(anna, Among::All);
+        emails.of_items(inbox, vec![now.uid_next - 1]).await.unwrap()
+    };
+    let kept = add(&parts).await;
+    let (backup, _) = backup(&parts, before.path()).await;
+    let lost = add(&parts).await.value.remove(0);
+    let (_node, new) = restored(&backup, after.path()).await;
+    let emails = new.stores.emails(anna, Among::All);
+    let later = add(&new).await.value.remove(0);
+    assert_eq!(emails.get(vec![kept.value[0].id, lost.id], false).await.unwrap().value, kept.value);
+    assert!(later.thread == kept.value[0].thread && later.id > lost.id);
+    let changes = emails.changes(kept.state.into(), 9).await;
+    assert!(matches!(changes, Err(EmailError::Refused(Refusal::Forgotten))), "{changes:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn each_mailbox_is_as_it_was_at_one_moment_while_it_is_used() {
     let [before, after] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let (_node, parts) = open(before.path(), 1, 1).await;

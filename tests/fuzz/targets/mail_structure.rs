@@ -24,5 +24,6 @@ const SEEDS: &[&str] = &[
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
     let structure = Structure::parse(data);
     assert!(check(&structure.root, data.len(), 0) <= Structure::MAX_PARTS + 1, "too many parts");
+    posthouse_store::fuzz::gist(data);
     posthouse_store::fuzz::search(data);
 });

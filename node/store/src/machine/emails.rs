@@ -2,6 +2,7 @@
 
 mod edit;
 mod events;
+pub(super) mod fuzz;
 mod import;
 mod number;
 mod uploads;

@@ -7,7 +7,7 @@ use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::Connection;
 use uuid::Uuid;
 
-use super::{answer, moving};
+use super::{answer, emails, moving};
 use crate::{
     Call, DeliveryId, Envelope, Facts, FlagChange, Flags, FolderChange, FolderId, FolderUse,
     LocalRecipient, MailboxId, Message, NewItem, ObjectChange, ObjectKind, Only, Placed, Property,
@@ -33,7 +33,8 @@ const INVARIANTS: &[&str] = &[
         OR used_bytes <> (SELECT total(size) FROM folders WHERE mailbox = m.id)",
     "SELECT 1 FROM bodies b WHERE refs <> (SELECT count(*) FROM items WHERE body = b.id)
         + (SELECT count(*) FROM submissions WHERE body = b.id)
-        + (SELECT count(*) FROM spool WHERE body = b.id)",
+        + (SELECT count(*) FROM spool WHERE body = b.id)
+        + (SELECT count(*) FROM uploads WHERE body = b.id)",
     "SELECT 1 FROM items WHERE body NOT IN (SELECT id FROM bodies)",
     "SELECT 1 FROM items WHERE folder NOT IN (SELECT id FROM folders)",
     // those that were discarded have the negative number of their mailbox
@@ -75,7 +76,7 @@ pub(crate) fn command(data: &[u8]) {
 
 /// Panics where counts do not agree.
 pub(crate) fn check(store: &Connection, name: &str) {
-    for sql in INVARIANTS {
+    for sql in INVARIANTS.iter().chain(emails::fuzz::INVARIANTS) {
         let mut statement = store.prepare_cached(sql).expect("a query");
         assert!(!statement.exists([]).expect("a result"), "{name}: {sql}");
     }
@@ -112,6 +113,7 @@ fn furniture() -> Vec<Bytes> {
     let (purpose, slug) = (FolderUse::Calendar, "work".into());
     requests.push(objects(ObjectChange::Make { purpose, slug, properties: vec![property()] }));
     requests.push(put("a"));
+    requests.extend(emails::fuzz::furniture(ANNA));
     encoded(requests)
 }
 
@@ -203,6 +205,7 @@ pub(crate) fn seeds() -> Vec<Bytes> {
         report: Some(Box::new(report)),
     });
     requests.extend(moving::fuzz::seeds());
+    requests.extend(emails::fuzz::seeds(ANNA));
     // ids that furniture does not have
     encoded(requests).into_iter().map(|bytes| renumbered(&bytes)).collect()
 }
@@ -289,7 +292,7 @@ mod tests {
     #[test]
     fn mutated_commands_are_answered_and_leave_every_count_right() {
         let seeds = seeds();
-        assert_eq!(seeds.len(), 43);
+        assert_eq!(seeds.len(), 52);
         let mut random = StdRng::seed_from_u64(31);
         let mut decoded = 0;
         for round in 0..3_000 {

@@ -18,6 +18,7 @@ use rand_chacha::ChaCha12Rng;
 
 use super::{
     cluster::{Cluster, KEPT, Running, SORTED, ms},
+    emails,
     ledger::{Certain, Ledger, Seen},
     meetings::{self, Deed},
 };
@@ -36,6 +37,8 @@ enum Ask {
     Remove(Uid),
     Look(MailboxId, Certain),
     Meet((Deed, u64)),
+    File(u64),
+    Emails,
     Set(u64),
     Get,
 }
@@ -44,6 +47,7 @@ enum Ask {
 enum Reply {
     Done,
     Seen(Seen),
+    Emails(Vec<emails::Shown>),
     Value(u64),
     /// It may have taken effect, or not.
     Failed,
@@ -136,6 +140,8 @@ async fn perform(ask: Ask, running: Running) -> Option<Reply> {
         Ask::Meet((deed, number)) => {
             meetings::perform(&stores, deed, number).await.map(|()| Reply::Done)
         }
+        Ask::File(number) => emails::file(&stores, number).await.map(Reply::Emails),
+        Ask::Emails => emails::look(&stores).await.map(Reply::Emails),
         Ask::Set(value) => {
             let change = SettingChange { name: SETTING.into(), value: Some(value.to_string()) };
             let actor = Actor::System("simulation".into());
@@ -192,7 +198,7 @@ impl Clients {
 
     fn ask(&mut self) -> Ask {
         self.serial += 1;
-        match self.random.random_range(0..16) {
+        match self.random.random_range(0..18) {
             0..4 => {
                 self.ledger.offer(self.serial, &text(self.serial));
                 Ask::Deliver(self.serial)
@@ -207,6 +213,8 @@ impl Clients {
             10 | 11 => Ask::Meet(self.ledger.meetings.next(Deed::Invite, self.serial)),
             12 => Ask::Meet(self.ledger.meetings.next(Deed::Rename, self.serial)),
             13 => Ask::Meet(self.ledger.meetings.next(Deed::CallOff, self.serial)),
+            14 => Ask::File(self.serial),
+            15 => Ask::Emails,
             _ => Ask::Get,
         }
     }
@@ -264,6 +272,10 @@ impl Clients {
             }
             (Ask::Meet(done), Some(_)) => {
                 self.ledger.meetings.acknowledged.insert(*done);
+            }
+            (_, Some(Reply::Emails(shown))) => {
+                let wrong = self.ledger.emails.saw(&shown).err();
+                self.ledger.violations.extend(wrong);
             }
             (Ask::Set(value), _) => {
                 self.ledger.settings.record(SETTING, operation(Action::Write(*value)));

@@ -282,7 +282,7 @@ impl Cluster {
         &mut self,
         node: NodeId,
         mailbox: MailboxId,
-    ) -> Result<(Seen, Shown), String> {
+    ) -> Result<(Seen, Shown, Vec<super::emails::Shown>), String> {
         let (_, running) = self.running(node).ok_or_else(|| format!("{node} does not run"))?;
         let answer = Arc::new(Mutex::new(None));
         let (there, end) = (answer.clone(), self.world.now() + FOUNDED);
@@ -290,7 +290,9 @@ impl Cluster {
             let outcome = match running.store.scrub(None).await {
                 Ok(scrub) if scrub.damaged.is_empty() && scrub.missing.is_empty() => {
                     let mail = look(&running.stores, mailbox).await;
-                    mail.zip(meetings::look(&running.stores).await)
+                    let meetings = meetings::look(&running.stores).await;
+                    let all = mail.zip(meetings).zip(super::emails::look(&running.stores).await);
+                    all.map(|((mail, meetings), emails)| (mail, meetings, emails))
                         .ok_or("it does not answer".to_owned())
                 }
                 other => Err(format!("bodies: {other:?}")),

@@ -7,6 +7,7 @@ use posthouse_store::{BodyHash, MailboxId, Uid};
 
 use super::{
     cluster::{Cluster, KEPT, SORTED},
+    emails::Emails,
     meetings::Meetings,
 };
 
@@ -30,6 +31,7 @@ pub(crate) struct Ledger {
     pub(crate) deliveries: Deliveries<u64>,
     pub(crate) settings: History<&'static str, u64>,
     pub(crate) meetings: Meetings,
+    pub(crate) emails: Emails,
     pub(crate) violations: Vec<String>,
     /// Which message has these bytes.
     texts: HashMap<BodyHash, u64>,
@@ -115,7 +117,8 @@ impl Ledger {
     pub(crate) fn judge(&mut self, cluster: &mut Cluster) -> Result<(), String> {
         self.settings.check().map_err(|anomaly| format!("settings: {anomaly}"))?;
         for node in cluster.nodes() {
-            let (seen, shown) = cluster.inbox(node, KEPT)?;
+            let (seen, shown, emails) = cluster.inbox(node, KEPT)?;
+            self.emails.judge(&emails).map_err(|what| format!("{node}: {what}"))?;
             self.meetings.judge(&shown).map_err(|what| format!("{node}: {what}"))?;
             let certain = self.certain(KEPT);
             self.saw(KEPT, &seen, &certain);
@@ -133,12 +136,13 @@ impl Ledger {
 
     pub(crate) fn summary(&self) -> String {
         format!(
-            "{} of {} messages acknowledged, {} removed, {} looks, {} changes of events, {} settings written and read;",
+            "{} of {} messages acknowledged, {} removed, {} looks, {} changes of events, {}, {} settings written and read;",
             self.deliveries.acknowledged(),
             self.texts.len(),
             self.removed.len(),
             self.looks,
             self.meetings.acknowledged.len(),
+            self.emails.summary(),
             self.settings.len()
         )
     }

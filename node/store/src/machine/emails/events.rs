@@ -1,6 +1,6 @@
 //! What became of emails, in the order in which it happened.
 
-use rusqlite::OptionalExtension;
+use rusqlite::{OptionalExtension, Row};
 
 use super::super::{Step, Stop, row};
 use crate::{
@@ -31,12 +31,13 @@ impl Step<'_> {
         let (modseq, id, thread, at) = (mailbox.modseq, email.id, email.thread, self.at);
         let is_new = self.put_event(mailbox, &EmailEvent { modseq, id, thread, from, to, at })?;
         let sql = "UPDATE email_mailboxes SET state = ?, logged = logged + ? WHERE mailbox = ?
-                   RETURNING logged";
-        let logged = cached(self.db, sql)?
-            .query_row([signed(modseq), is_new.into(), mailbox.row], |row| row.get(0).map(unsigned))
-            .optional()?;
-        match logged {
-            Some(logged) if logged.is_multiple_of(LOOK) => self.forget_events(mailbox, logged),
+                   RETURNING logged, horizon";
+        let values = [signed(modseq), is_new.into(), mailbox.row];
+        let read = |row: &Row<'_>| Ok((unsigned(row.get(0)?), unsigned(row.get(1)?)));
+        match cached(self.db, sql)?.query_row(values, read).optional()? {
+            // the beginning of this very change is forgotten already
+            Some((_, horizon)) if horizon >= modseq => self.forget_events_up_to(mailbox, horizon),
+            Some((logged, _)) if logged.is_multiple_of(LOOK) => self.forget_events(mailbox, logged),
             _ => Ok(()),
         }
     }

@@ -5,8 +5,9 @@ use posthouse_cluster::{GroupId, Timestamp};
 use uuid::Uuid;
 
 use crate::{
-    BodyHash, DeliveryId, Flags, Folder, FolderId, FolderState, FolderUse, MailboxId, MailboxState,
-    Message, MoveId, MoveStep, MovedItem, Portion, Position, Request, RequestId, UidSet,
+    BodyHash, DeliveryId, EmailEvent, EmailId, EmailNumbers, EmailsState, Flags, Folder, FolderId,
+    FolderState, FolderUse, Gist, MailboxId, MailboxState, Message, MoveId, MoveStep, MovedEmail,
+    MovedItem, Portion, Position, Request, RequestId, ThreadId, UidSet,
 };
 
 const CARL: MailboxId = MailboxId(Uuid::from_u128(3));
@@ -34,9 +35,15 @@ pub(crate) fn furniture(leaves: MailboxId) -> Vec<Request> {
     let steps = [
         MoveStep::Leave { mailbox: leaves, id: LEAVING, to: GroupId(2) },
         MoveStep::Arrive { mailbox: CARL, id: ARRIVING, from: GroupId(3) },
-        MoveStep::Import { id: ARRIVING, step: 1, parts: vec![folders, items(&[3, 4])] },
+        MoveStep::Import { id: ARRIVING, step: 1, parts: vec![folders, items(&[3, 4]), email(3)] },
     ];
     steps.into_iter().map(Request::Moving).collect()
+}
+
+fn email(uid: u32) -> Portion {
+    let gist = Gist { links: vec![1], ..Gist::default() };
+    let email = MovedEmail { id: EmailId(2), thread: ThreadId(1), uid, modseq: 12, gist };
+    Portion::Emails { folder: FOLDER, emails: vec![email] }
 }
 
 fn items(uids: &[u32]) -> Portion {
@@ -57,7 +64,21 @@ fn items(uids: &[u32]) -> Portion {
 /// Changes of what [`furniture`] put there.
 pub(crate) fn seeds() -> Vec<Request> {
     let (folder, until) = (FOLDER, Position { modseq: 12, uid: 3 });
+    let (id, thread, at) = (EmailId(2), ThreadId(1), Timestamp(5));
+    let numbers = Some(EmailNumbers { next_id: 3, state: 12, ..EmailNumbers::default() });
+    let (body, message) = (BodyHash(*blake3::hash(BODY).as_bytes()), Message(BODY.into()));
     let portions = vec![
+        email(4),
+        Portion::EmailEvents(vec![EmailEvent {
+            modseq: 12,
+            id,
+            thread,
+            from: None,
+            to: Some(folder),
+            at,
+        }]),
+        Portion::EmailsState(EmailsState { numbers, ..EmailsState::default() }),
+        Portion::Upload { body, at, message },
         items(&[4, 5]),
         Portion::Tombstones { folder, ranges: vec![(12, 3, 3), (13, 1, 2)], until },
         Portion::Retain { folder, uids: UidSet(vec![(5, 5)]), horizon: 12 },

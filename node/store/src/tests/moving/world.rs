@@ -279,6 +279,10 @@ fn name_of(request: &Request) -> &'static str {
                 Portion::Deliveries { .. } => "import deliveries",
                 Portion::Objects { .. } => "import objects",
                 Portion::Properties { .. } => "import properties",
+                Portion::Emails { .. } | Portion::EmailEvents(_) | Portion::EmailsState(_) => {
+                    "import emails"
+                }
+                Portion::Upload { .. } => "import upload",
             },
         },
         Request::Export(Export::Digests { .. }) => "digests",

@@ -1,0 +1,61 @@
+//! Commands about emails for the fuzzer to begin with, and what must hold after any of them.
+
+use bytes::Bytes;
+use posthouse_cluster::Timestamp;
+
+use crate::{
+    Edit, EmailChange, EmailId, FlagChange, Flags, FolderId, Gist, MailboxId, May, Message,
+    NewEmail, Numbering, Request,
+};
+
+/// Each query finds rows that are wrong.
+pub(crate) const INVARIANTS: &[&str] = &[
+    "SELECT 1 FROM emails e WHERE NOT EXISTS (SELECT 1 FROM items i
+        WHERE (i.folder, i.uid, i.flags, i.body) = (e.folder, e.uid, e.flags, e.body)
+        AND i.keywords IS e.keywords)",
+    "SELECT 1 FROM email_folders n JOIN folders f ON f.id = n.folder AND f.mailbox = n.mailbox
+     WHERE (n.numbered, n.emails, n.unread, n.threads, n.unread_threads) <> (SELECT count(*),
+        count(iif(flags & 8 = 0, 1, NULL)), count(iif(flags & 25 = 0, 1, NULL)),
+        count(DISTINCT iif(flags & 8 = 0, thread, NULL)),
+        count(DISTINCT iif(flags & 25 = 0, thread, NULL)) FROM emails WHERE folder = n.folder)",
+    "SELECT 1 WHERE (SELECT count(*) FROM emails) <> (SELECT count(*) FROM email_gists)",
+    "SELECT 1 FROM email_links l WHERE NOT EXISTS
+        (SELECT 1 FROM emails e WHERE e.mailbox = l.mailbox AND e.id = l.id)",
+    "SELECT 1 FROM (SELECT mailbox FROM emails UNION SELECT mailbox FROM email_events
+        UNION SELECT mailbox FROM email_folders UNION SELECT mailbox FROM email_mailboxes
+        UNION SELECT mailbox FROM uploads) WHERE mailbox NOT IN (SELECT id FROM mailboxes)",
+];
+
+const INBOX: FolderId = FolderId(1);
+
+fn gist() -> Gist {
+    Gist { links: vec![5, -6], preview: "one".into(), has_attachment: true }
+}
+
+fn number(uids: &[u32]) -> EmailChange {
+    let items = uids.iter().map(|uid| (*uid, gist())).collect();
+    EmailChange::Number(vec![Numbering { folder: INBOX, span: (1, 2), items }])
+}
+
+fn upload(bytes: &'static [u8]) -> EmailChange {
+    EmailChange::Upload(Message(Bytes::from_static(bytes)))
+}
+
+/// Two emails of one thread in the first folder, and an upload.
+pub(crate) fn furniture(mailbox: MailboxId) -> [Request; 2] {
+    [number(&[1, 2]), upload(b"bytes")].map(|change| Request::ChangeEmails { mailbox, change })
+}
+
+/// Changes of what [`furniture`] put there.
+pub(crate) fn seeds(mailbox: MailboxId) -> [Request; 4] {
+    let flags = Flags { system: Flags::SEEN, keywords: vec!["$Junk".into()] };
+    let update =
+        Edit::Update { flags: vec![(FlagChange::Add, flags.clone())], to: Some(FolderId(2)) };
+    let edits = vec![(EmailId(1025), update), (EmailId(1026), Edit::Destroy)];
+    let message = Message(Bytes::from_static(b"Message-ID: <a@x>\r\n\r\nnew"));
+    let new = NewEmail { folder: INBOX, message, flags, received: Timestamp(5) };
+    let edit = EmailChange::Edit { edits, only_in: None, may: May::default() };
+    let create = EmailChange::Create { new, only_in: None, gist: gist() };
+    [number(&[2, 3]), upload(b"more"), edit, create]
+        .map(|change| Request::ChangeEmails { mailbox, change })
+}
