@@ -391,6 +391,11 @@ pub enum Export {
         /// Whose.
         mailbox: MailboxId,
     },
+    /// The place of the last email of each folder that has one → [`Exported::LastEmails`].
+    LastEmails {
+        /// Whose.
+        mailbox: MailboxId,
+    },
 }
 
 /// Answers to [`Export`].
@@ -443,6 +448,8 @@ pub enum Exported {
     EmailEvents(Vec<EmailEvent>),
     /// Level 11. What is true of all emails.
     EmailsState(EmailsState),
+    /// Level 11. Folders with the places of their last emails.
+    LastEmails(Vec<(FolderId, Position)>),
 }
 
 /// State of a mailbox that leaves a store, or left it.

@@ -26,6 +26,17 @@ impl Carrier<'_> {
         self.link.ledger.level() >= Request::EMAILS_LEVEL
     }
 
+    /// Goes on behind those that an earlier driver has brought: the mailbox may be frozen already.
+    pub(super) async fn resume_emails(&mut self) -> Result<(), Halt> {
+        if self.has_emails() {
+            let (store, mailbox) = self.side(true);
+            let last = self.link.export(store, Export::LastEmails { mailbox }).await?;
+            let Exported::LastEmails(last) = last else { return Err(Halt::Again) };
+            self.emails.folders = last.into_iter().collect();
+        }
+        Ok(())
+    }
+
     /// Those that the folder had when the round began: their items have been carried over.
     pub(super) async fn carry_emails(&mut self, folder: &Folder) -> Result<(), Halt> {
         let (mailbox, upto, folder) = (self.link.source, folder.highest_modseq, folder.id);

@@ -79,7 +79,7 @@ impl<'a> Carrier<'a> {
             .into_iter()
             .map(|(id, items, tombstones)| (id, Sent { items, tombstones, ..Sent::default() }))
             .collect();
-        let carrier = Self {
+        let mut carrier = Self {
             link,
             pace,
             next,
@@ -95,6 +95,9 @@ impl<'a> Carrier<'a> {
             emails: SentEmails::default(),
             emails_are_begun: false,
         };
+        if carrier.step > 0 {
+            carrier.resume_emails().await?;
+        }
         let there = carrier.whole(true).await?.0.usage;
         link.note(|progress| (progress.items, progress.bytes) = (there.items, there.bytes));
         Ok(carrier)

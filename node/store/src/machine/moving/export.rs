@@ -52,6 +52,9 @@ pub(crate) fn export(db: &Connection, what: Export) -> Result<Response, Stop> {
         Export::EmailEvents { mailbox, after } => {
             Exported::EmailEvents(moved::events(db, &read::mailbox(db, mailbox)?, after)?)
         }
+        Export::LastEmails { mailbox } => {
+            Exported::LastEmails(moved::last(db, &read::mailbox(db, mailbox)?)?)
+        }
         Export::EmailsState { mailbox } => {
             Exported::EmailsState(moved::state(db, &read::mailbox(db, mailbox)?)?)
         }

@@ -5,7 +5,8 @@ use rusqlite::Connection;
 
 use super::changes;
 use crate::{
-    BodyHash, Cursor, EmailEvent, EmailNumbers, EmailsState, ModSeq, MoveStep, MovedEmail,
+    BodyHash, Cursor, EmailEvent, EmailNumbers, EmailsState, FolderId, ModSeq, MoveStep,
+    MovedEmail, Position,
     outcome::Stop,
     rows::{
         FolderRow, MailboxRow, cached,
@@ -18,7 +19,7 @@ use crate::{
 pub(crate) fn emails(
     db: &Connection,
     folder: &FolderRow,
-    after: crate::Position,
+    after: Position,
     upto: ModSeq,
 ) -> Result<Vec<MovedEmail>, Stop> {
     let sql = format!(
@@ -35,6 +36,21 @@ pub(crate) fn emails(
         emails.push(MovedEmail { id: email.id, thread: email.thread, uid, modseq, gist });
     }
     Ok(emails)
+}
+
+/// Where each folder ends in that order.
+pub(crate) fn last(
+    db: &Connection,
+    mailbox: &MailboxRow,
+) -> Result<Vec<(FolderId, Position)>, Stop> {
+    let by = "INDEXED BY emails_by_modseq WHERE folder = ? ORDER BY modseq DESC, uid DESC LIMIT ?";
+    let mut places = Vec::new();
+    for FolderRow { folder, .. } in FolderRow::all(db, mailbox)? {
+        for EmailRow { item, .. } in EmailRow::all(db, by, [signed(folder.id.0), 1])? {
+            places.push((folder.id, Position { modseq: item.modseq, uid: item.uid }));
+        }
+    }
+    Ok(places)
 }
 
 /// Adds the emails of a folder to its digest: nothing if there are none, as for older programs.

@@ -62,7 +62,12 @@ async fn many_emails_and_events_go_in_portions() {
         (since, seen(bench, since))
     });
     assert_eq!(before.2.as_ref().unwrap().created.len(), 1100);
-    assert_eq!(world.drive(world.wish(1, ADA, 2)).await, Ok(MoveEnd::Moved));
+    let wish = world.wish(1, ADA, 2);
+    world.drive_until(wish, "freeze").await;
+    assert_eq!(world.drive(wish).await, Ok(MoveEnd::Moved));
+    let portions =
+        world.with(|inner| inner.names.iter().filter(|name| **name == "import emails").count());
+    assert_eq!(portions, 3, "the second driver brings none again");
     assert!(world.with(|inner| seen(inner.bench(2), since)) == before);
 }
 

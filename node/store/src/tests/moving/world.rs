@@ -279,9 +279,8 @@ fn name_of(request: &Request) -> &'static str {
                 Portion::Deliveries { .. } => "import deliveries",
                 Portion::Objects { .. } => "import objects",
                 Portion::Properties { .. } => "import properties",
-                Portion::Emails { .. } | Portion::EmailEvents(_) | Portion::EmailsState(_) => {
-                    "import emails"
-                }
+                Portion::Emails { .. } => "import emails",
+                Portion::EmailEvents(_) | Portion::EmailsState(_) => "import states",
                 Portion::Upload { .. } => "import upload",
             },
         },
