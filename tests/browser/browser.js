@@ -14,6 +14,7 @@ const FLAGS = [
 export const PHONE = { width: 375, height: 720 };
 export const DESK = { width: 1280, height: 860 };
 
+const CHROMIUM = process.env.CHROMIUM ?? "/usr/bin/chromium";
 const SCREENSHOTS = process.env.POSTHOUSE_SCREENSHOTS ?? join(import.meta.dirname, "screenshots");
 
 export function need(name) {
@@ -24,7 +25,7 @@ export function need(name) {
 
 /** Service workers need `--ignore-certificate-errors` among `flags`. */
 export async function launch(flags = []) {
-  return chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", headless: true, args: [...FLAGS, ...flags] });
+  return chromium.launch({ executablePath: CHROMIUM, headless: true, args: [...FLAGS, ...flags] });
 }
 
 /** While working on the pages: those of a folder in place of the ones that are built into the node. */
@@ -52,6 +53,19 @@ export async function assertAccessible(page) {
 export async function open(browser, url, viewport = DESK, options = {}) {
   // a worker needs a certificate that the browser trusts: see `launch`
   const context = await browser.newContext({ ignoreHTTPSErrors: true, viewport, reducedMotion: "reduce", serviceWorkers: "block", ...options });
+  return watched(context, url);
+}
+
+/** The same in a browser of its own that has the tickets of this cache, and finds the host of `url` on this machine. */
+export async function launchWithTicket(profile, cache, url, viewport) {
+  const { hostname } = new URL(url);
+  const args = [...FLAGS, `--auth-server-allowlist=${hostname}`, "--disable-auth-negotiate-cname-lookup", `--host-resolver-rules=MAP ${hostname} 127.0.0.1`];
+  const options = { ignoreHTTPSErrors: true, viewport, locale: "en-GB", reducedMotion: "reduce", serviceWorkers: "block" };
+  const env = { ...process.env, KRB5CCNAME: cache };
+  return watched(await chromium.launchPersistentContext(profile, { executablePath: CHROMIUM, headless: true, args, env, ...options }), url);
+}
+
+async function watched(context, url) {
   if (process.env.POSTHOUSE_PAGES) await showBuild(context, process.env.POSTHOUSE_PAGES);
   const page = await context.newPage();
   const complaints = [];

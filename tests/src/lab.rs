@@ -204,6 +204,21 @@ impl AdLab {
         self.kinit_with(&account.upn, &account.password).await
     }
 
+    /// Answers for a node that maps this directory and uses its keytab.
+    pub fn answers(&self) -> String {
+        let reader = self.account("posthouse-read");
+        format!(
+            "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\nbind_password = '{}'\n\
+         keytab_file = '{}'\n",
+            self.dns_domain,
+            self.dc_host,
+            self.ca.display(),
+            reader.upn,
+            reader.password,
+            self.keytab.display()
+        )
+    }
+
     /// Gets a ticket with any principal (enterprise names allowed) and password.
     pub async fn kinit_with(&self, principal: &str, password: &str) -> Result<String> {
         let ccache = self.ccache(&principal.replace(['@', '/'], "-"));

@@ -18,7 +18,7 @@ pub fn install() -> Result<()> {
     let folder = folder();
     let lock = fs::File::open(folder.join("package.json"))?;
     lock.lock()?;
-    if ["playwright-core", "tsdav"]
+    if ["playwright-core", "tsdav", "@axe-core/playwright"]
         .iter()
         .all(|name| folder.join("node_modules").join(name).exists())
     {

@@ -4,13 +4,15 @@ use std::{ffi::OsStr, fs, process::Command};
 
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
-    cluster::TestCluster,
+    clients::mapped,
+    cluster::{ClusterOptions, TestCluster},
     fake_ldap::{self, FakeEntry, FakeLdap, READER},
     lab::{self, AdminOp},
     node::{NodeOptions, PASSWORD, TestNode},
     npm::{folder, install},
     sasl::Authority,
 };
+use serde_json::json;
 
 fn run(command: &mut Command, what: &str) -> Result<()> {
     let output = command.output().with_context(|| format!("{what} cannot be started"))?;
@@ -174,6 +176,30 @@ fn three_nodes_are_shown_whole_with_a_move_with_one_cut_off_and_with_one_dead() 
     cluster.wait_until_whole()?;
     cluster.kill(3)?;
     scene(&cluster, "dead", &[("POSTHOUSE_AWAY", "3".to_owned())])
+}
+
+#[test]
+fn two_colleagues_use_the_webmail_by_keyboard_at_two_nodes_of_which_one_dies() -> Result<()> {
+    // where the directory is, there is no registry
+    install()?;
+    lab::run(|lab| async move {
+        let more_answers = lab.answers();
+        let cluster =
+            TestCluster::with(ClusterOptions { more_answers, ..ClusterOptions::nodes(3) })?;
+        for (number, name) in [(1, "alice"), (2, "bob")] {
+            mapped(cluster.node(number), name).await?;
+            cluster.move_mailbox(name, number as u64)?;
+        }
+        let nodes = [1, 2, 3].map(|number| cluster.node(number));
+        let nodes =
+            nodes.map(|node| json!({ "port": node.port("https").port(), "pid": node.pid() }));
+        let tickets = json!({ "alice": lab.kinit("alice").await?, "bob": lab.kinit("bob").await? });
+        let mut command = scenarios("webmail-day.test.js");
+        command.env("POSTHOUSE_NODES", json!(nodes).to_string());
+        command.env("POSTHOUSE_TICKETS", tickets.to_string());
+        run(&mut command, "the day").with_context(|| cluster.logs())
+    });
+    Ok(())
 }
 
 #[test]

@@ -16,17 +16,7 @@ const HOST: &str = "mail.example.test";
 
 /// A node on the well-known ports of the lab's mail host, with the lab's directory mapped and its keytab in use.
 fn node(lab: &AdLab, options: NodeOptions) -> Result<TestNode> {
-    let reader = lab.account("posthouse-read");
-    let more_answers = format!(
-        "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\nbind_password = '{}'\n\
-         keytab_file = '{}'\n",
-        lab.dns_domain,
-        lab.dc_host,
-        lab.ca.display(),
-        reader.upn,
-        reader.password,
-        lab.keytab.display()
-    );
+    let more_answers = lab.answers();
     TestNode::with(NodeOptions { more_answers, listen: Some("standard"), ..options })
 }
 

@@ -1,0 +1,283 @@
+// A day of two colleagues in a cluster, by keyboard alone: Alice at a desk, Bob at the width of a phone, each at another node and signed on by
+// a ticket. POSTHOUSE_NODES lists `{ port, pid }` of three nodes, POSTHOUSE_TICKETS the two caches. The first node is killed.
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+
+import { assertAccessible, assertFits, DESK, finish, launchWithTicket, need, PHONE, shot } from "./browser.js";
+
+const HOST = "mail.example.test";
+const NODES = JSON.parse(need("POSTHOUSE_NODES"));
+const TICKETS = JSON.parse(need("POSTHOUSE_TICKETS"));
+const USING = ["core", "mail"].map((name) => `urn:ietf:params:jmap:${name}`);
+
+let alice, bob, picture;
+/** Alice's way to the cluster: as a name in DNS does, it leads to another node when the first one is gone. */
+let aliceAt = NODES[0];
+const way = createServer((near) => {
+  const far = connect(aliceAt.port, "127.0.0.1");
+  for (const [one, other] of [[near, far], [far, near]]) one.on("error", () => other.destroy()).pipe(other);
+});
+
+async function person(name, port, viewport) {
+  const profile = mkdtempSync(join(tmpdir(), "posthouse-profile-"));
+  // without this the first challenge of a fresh profile fails: the library is loaded by it
+  writeFileSync(join(profile, "Local State"), JSON.stringify({ net: { received_http_auth_negotiate_headers: true } }));
+  const url = `https://${HOST}:${port}`;
+  const tab = await launchWithTicket(profile, TICKETS[name], url, viewport);
+  const { page } = tab;
+  const { keyboard } = page;
+  page.setDefaultTimeout(45_000);
+
+  /** Goes there by the Tab key. */
+  async function reach(target) {
+    await target.waitFor();
+    for (let presses = 0; !(await target.evaluate((one) => one === document.activeElement)); presses += 1) {
+      assert.ok(presses < 120, `no key leads to ${target}`);
+      await keyboard.press("Tab");
+    }
+  }
+  const role = (kind, called, within = page) => within.getByRole(kind, { name: called, exact: typeof called === "string" });
+  return {
+    ...tab, url, profile, keyboard, reach, role,
+    editor: page.locator(".compose"),
+    dialog: page.getByRole("dialog"),
+    row: (called) => page.getByRole("grid").getByRole("row", { name: called }),
+    letter: () => page.locator('.mail-conversation[data-active] .mail-frame[data-state="shown"] iframe').last().contentFrame(),
+    async press(target, key = "Enter") {
+      await reach(target);
+      await keyboard.press(key);
+    },
+    async type(target, text) {
+      await reach(target);
+      await keyboard.type(text);
+    },
+    async check() {
+      await assertFits(page);
+      await assertAccessible(page);
+    },
+    /** Subjects in a folder, as the node has them. */
+    subjects: (folder) => page.evaluate(async ([using, inMailboxRole]) => {
+      const ids = { resultOf: "0", name: "Email/query", path: "/ids" };
+      const methodCalls = [["Email/query", { accountId: "me", filter: { inMailboxRole } }, "0"], ["Email/get", { accountId: "me", "#ids": ids, properties: ["subject"] }, "1"]];
+      const headers = { "Content-Type": "application/json", "X-Posthouse-Request": "1" };
+      const answer = await fetch("/jmap/api", { method: "POST", headers, body: JSON.stringify({ using, methodCalls }) });
+      return (await answer.json()).methodResponses[1][1].list.map(({ subject }) => subject).sort();
+    }, [USING, folder]),
+  };
+}
+
+const area = (who, name) => who.press(who.role("link", name, who.role("navigation", "Areas")));
+const gone = (target) => target.waitFor({ state: "detached" });
+
+async function begin(who, to, subject, text) {
+  await who.keyboard.press("c");
+  await who.type(who.role("combobox", "To", who.editor), `${to}@example.test,`);
+  await who.type(who.editor.getByLabel("Subject"), subject);
+  await who.type(who.role("textbox", "Message", who.editor), text);
+}
+
+async function send(who) {
+  await who.keyboard.press("Control+Enter");
+  await gone(who.editor);
+}
+
+/** Opens the newest conversation of the inbox, once that is this one. */
+async function read(who, subject) {
+  await area(who, "Mail");
+  const newest = who.page.getByRole("grid").getByRole("row").first();
+  await newest.filter({ hasText: subject }).waitFor();
+  await who.press(who.page.getByRole("grid"), "Home");
+  await who.keyboard.press("o");
+  await who.page.getByRole("heading", { name: subject, level: 2 }).waitFor();
+}
+
+async function undoTime(who, keys) {
+  await area(who, "Settings");
+  const saved = who.page.waitForResponse((response) => response.request().postData()?.includes("Preferences/set"));
+  await who.type(who.page.getByLabel("Time to undo sending"), keys);
+  await saved;
+}
+
+before(async () => {
+  await new Promise((listens) => way.listen(0, "127.0.0.1", listens));
+  alice = await person("alice", way.address().port, DESK);
+  bob = await person("bob", NODES[1].port, PHONE);
+});
+after(async () => {
+  try {
+    // while her node was dead
+    alice.complaints = alice.complaints.filter((one) => !/net::ERR_|status of 503/.test(one));
+    for (const who of [alice, bob]) await finish(who);
+  } finally {
+    for (const who of [alice, bob].filter(Boolean)) {
+      await who.context.close();
+      rmSync(who.profile, { recursive: true, force: true });
+    }
+    way.close().unref();
+  }
+});
+
+test("both are signed on without typing", async () => {
+  for (const [who, name] of [[alice, "Alice Adler"], [bob, "Bob Baker"]]) {
+    await who.page.goto(who.url);
+    await who.role("button", `Menu of ${name}`).waitFor();
+    await who.check();
+  }
+  picture = await bob.page.screenshot({ clip: { x: 0, y: 0, width: 200, height: 56 } });
+  await undoTime(alice, "N");
+  await alice.check();
+  await shot(alice.page, "webmail-settings");
+});
+
+test("Bob reads, answers with a picture, takes that back, and sends it", async () => {
+  await area(alice, "Mail");
+  await begin(alice, "bob", "Stand at the fair", "Which drawing of the pavilion do we take?");
+  await send(alice);
+  await read(bob, "Stand at the fair");
+  await bob.letter().getByText("Which drawing of the pavilion").waitFor();
+  await bob.check();
+
+  await bob.keyboard.press("r");
+  const text = bob.role("textbox", "Message", bob.editor);
+  await bob.type(text, "The old one.");
+  await bob.reach(bob.role("toolbar", "Formatting").locator('[tabindex="0"]'));
+  const tool = bob.role("button", "Picture");
+  for (let presses = 0; presses < 30 && !(await tool.evaluate((one) => one === document.activeElement)); presses += 1) await bob.keyboard.press("ArrowRight");
+  const [chooser] = await Promise.all([bob.page.waitForEvent("filechooser"), bob.keyboard.press("Enter")]);
+  await chooser.setFiles({ name: "drawing.png", mimeType: "image/png", buffer: picture });
+  await text.locator("img[data-cid]").waitFor();
+  await bob.check();
+  await send(bob);
+  await bob.role("button", "Undo").waitFor();
+  await bob.keyboard.press("z");
+  await bob.type(text, "No, the new one. ");
+  await send(bob);
+
+  await read(alice, "Stand at the fair");
+  await alice.letter().getByText("No, the new one.").waitFor();
+  await alice.letter().getByRole("img", { name: "drawing.png" }).evaluate((image) => image.decode());
+  assert.deepEqual(await alice.subjects("inbox"), ["Re: Stand at the fair"]);
+  await alice.check();
+});
+
+test("Alice invites, Bob accepts, and she sees it", async () => {
+  const { dialog } = alice;
+  await area(alice, "Calendar");
+  await alice.press(alice.role("button", "New event"));
+  await alice.type(dialog.getByLabel("Title"), "Rehearsal");
+  await alice.type(alice.role("combobox", "Invite", dialog), "bob");
+  await alice.role("option", /Bob Baker/, dialog).waitFor();
+  await alice.keyboard.press("Enter");
+  await alice.role("img", "Bob Baker: free", dialog).waitFor();
+  await alice.check();
+  await alice.press(alice.role("button", "Save and send"));
+  await gone(dialog);
+
+  await read(bob, "Rehearsal");
+  await bob.press(bob.role("button", "Accept", bob.role("region", "Invitation")));
+  await bob.page.getByRole("button", { name: "Accept", pressed: true }).waitFor();
+  await bob.check();
+  await alice.press(alice.page.locator('[data-key][aria-label^="Rehearsal,"]').first());
+  await dialog.getByRole("listitem").filter({ hasText: "Bob Baker" }).getByText("accepted", { exact: true }).waitFor();
+  await alice.keyboard.press("Escape");
+  await gone(dialog);
+});
+
+test("Bob finds the message by the beginning of a word of its text", async () => {
+  await area(bob, "Mail");
+  await bob.keyboard.press("/");
+  await bob.keyboard.type("pavil");
+  await bob.page.getByRole("grid").locator("mark", { hasText: /pavil/ }).first().waitFor();
+  await gone(bob.row(/Rehearsal/));
+  await bob.check();
+  await bob.keyboard.press("Escape");
+});
+
+test("Alice shares her inbox, and Bob reads in it", async () => {
+  await area(alice, "Mail");
+  await alice.press(alice.role("button", "Menu of Inbox"));
+  const item = alice.role("menuitem", "Share…");
+  await item.waitFor();
+  for (let presses = 0; presses < 10 && !(await item.evaluate((one) => one === document.activeElement)); presses += 1) await alice.keyboard.press("ArrowDown");
+  await alice.keyboard.press("Enter");
+  await alice.type(alice.role("combobox", "Share with"), "bob");
+  await alice.role("option", /Bob Baker/).waitFor();
+  await alice.keyboard.press("ArrowDown");
+  await alice.keyboard.press("Enter");
+  await alice.dialog.locator('[aria-busy="false"]').getByText("Bob Baker").waitFor();
+  await alice.check();
+  await alice.keyboard.press("Escape");
+  await gone(alice.dialog);
+
+  await area(bob, "Mail");
+  await bob.press(bob.role("button", "Folders"));
+  await bob.press(bob.role("link", /^Inbox/, bob.role("list", "alice@example.test")));
+  await bob.row(/Bob Baker.*Stand at the fair/).waitFor();
+  await bob.check();
+});
+
+test("Bob is out of office, and Alice is told", async () => {
+  await area(bob, "Settings");
+  await bob.press(bob.role("link", "Rules and out of office"));
+  await bob.press(bob.role("switch", "Answer for me"), "Space");
+  await bob.type(bob.role("textbox", "Subject"), "At the fair");
+  await bob.type(bob.role("textbox", "Answer"), "Back on Monday.");
+  await bob.check();
+  const saved = bob.page.waitForResponse((response) => response.request().method() === "PUT" && response.ok());
+  await bob.press(bob.role("button", "Save").first());
+  await saved;
+  await begin(alice, "bob", "One more question", "Are you there?");
+  await send(alice);
+  await read(alice, "At the fair");
+  await alice.letter().getByText("Back on Monday.").waitFor();
+});
+
+test("Alice's node dies while she writes, and an answer of the next one is lost: nothing typed is lost, and it goes once", async () => {
+  await begin(alice, "bob", "Last words", "Typed before. ");
+  await alice.editor.getByText("Saved", { exact: true }).waitFor();
+  await alice.keyboard.type("Typed just before. ");
+  process.kill(NODES[0].pid, "SIGKILL");
+  await alice.keyboard.type("Typed afterwards.");
+  await alice.keyboard.press("Control+Enter");
+  // the other node takes the message, and its answer does not come
+  let isLost = false;
+  await alice.page.route("**/jmap/api", async (route) => {
+    if (isLost || !route.request().postData().includes("EmailSubmission/set")) return route.fallback();
+    const answer = await route.fetch({ url: `https://127.0.0.1:${NODES[2].port}/jmap/api`, headers: { ...(await route.request().allHeaders()), origin: `https://127.0.0.1:${NODES[2].port}` } });
+    isLost = /"undoStatus"/.test(await answer.text());
+    return route.abort();
+  });
+  aliceAt = NODES[2];
+  await gone(alice.editor);
+  assert.ok(isLost);
+
+  await read(bob, "Last words");
+  await bob.letter().getByText("Typed before. Typed just before. Typed afterwards.").waitFor();
+  // whatever was sent twice has come when a later message has
+  await begin(alice, "bob", "Later words", "The end.");
+  await send(alice);
+  await read(bob, "Later words");
+  const copies = async (who, folder) => (await who.subjects(folder)).filter((subject) => subject === "Last words").length;
+  assert.deepEqual([await copies(bob, "inbox"), await copies(alice, "sent"), await copies(alice, "drafts")], [1, 1, 0]);
+});
+
+test("Bob chooses German, and who has signed off stays off", async () => {
+  await area(bob, "Settings");
+  await bob.type(bob.role("combobox", "Language"), "D");
+  await bob.press(bob.role("link", "Ihr Konto"));
+  await bob.role("heading", "App-Passwörter").waitFor();
+  await bob.check();
+
+  await alice.press(alice.role("button", "Menu of Alice Adler"));
+  await alice.role("menuitem", "Sign off").waitFor();
+  await alice.keyboard.press("End");
+  await alice.keyboard.press("Enter");
+  await alice.page.getByLabel("Name or address").waitFor();
+  await alice.check();
+  await alice.press(alice.role("button", "Use this computer’s sign-on"));
+  await alice.role("button", "Menu of Alice Adler").waitFor();
+});
