@@ -1,0 +1,217 @@
+// Contacts, tasks and notes of the webmail. Needs the users chen and bob.
+import assert from "node:assert/strict";
+import { after, afterEach, before, test } from "node:test";
+
+import { assertAccessible, assertFits, DESK, finish, launch, PHONE, shot } from "./browser.js";
+import { assertAccessibleInBoth, becomes, HOSTILE, person } from "./planning.js";
+
+let browser, chen;
+before(async () => {
+  browser = await launch();
+  chen = await person(browser, "chen", "Europe/Berlin");
+});
+afterEach(() => assert.deepEqual(chen.complaints.splice(0), []));
+after(async () => {
+  try {
+    await finish(chen);
+  } finally {
+    await browser?.close();
+  }
+});
+
+async function onPhone(name) {
+  const { page } = chen;
+  await page.setViewportSize(PHONE);
+  await page.locator(".gw-side").waitFor({ state: "detached" });
+  await assertFits(page);
+  await shot(page, `webmail-${name}-phone`);
+  await page.setViewportSize(DESK);
+  await page.locator(".gw-side").waitFor();
+}
+
+/** A picture of 1,200 by 900 pixels. */
+async function picture(page) {
+  const address = await page.evaluate(() => {
+    const canvas = Object.assign(document.createElement("canvas"), { width: 1200, height: 900 });
+    const pen = canvas.getContext("2d");
+    for (const [colour, y, radius] of [["#bcd7ee", 450, 900], ["#2c669a", 960, 380], ["#e8b48f", 380, 190]]) {
+      pen.fillStyle = colour;
+      pen.beginPath();
+      pen.arc(600, y, radius, 0, 7);
+      pen.fill();
+    }
+    return canvas.toDataURL("image/png");
+  });
+  return { name: "carla.png", mimeType: "image/png", buffer: Buffer.from(address.split(",")[1], "base64") };
+}
+
+test("a contact gets a photo and a group, and the group gets a message", async () => {
+  const { page, dialog, button } = chen;
+  await chen.go("/contacts");
+  await button("New contact").click();
+  await dialog.getByLabel("Photo", { exact: true }).setInputFiles({ name: "a.png", mimeType: "image/png", buffer: Buffer.from("no picture") });
+  await dialog.getByRole("alert").getByText(/no picture that can be read/).waitFor();
+  await dialog.getByLabel("Photo", { exact: true }).setInputFiles(await picture(page));
+  await button("Remove the photo").waitFor();
+  await button("Add a mail address").click();
+  await button("Add a postal address").click();
+  const fields = {
+    "First name": "Carla", "Last name": "Weiß", Company: "Paper Ltd", "Job title": "Buyer", "Mail address 1": "carla@example.org", "Mail address 2": "carla",
+    "Phone 1": "+49 30 1234", Street: "Hauptstr. 1", Postcode: "10115", Town: "Berlin", Notes: "Met at the fair in May",
+  };
+  for (const [name, value] of Object.entries(fields)) await dialog.getByRole("textbox", { name, exact: true }).fill(value);
+  await dialog.getByLabel("Birthday").fill("1980-05-17");
+  await button("Save").click();
+  await dialog.getByRole("alert").getByText(/“carla” is no mail address/).waitFor();
+  await assertAccessible(page);
+  await shot(page, "webmail-contacts-editor");
+  await dialog.getByRole("textbox", { name: "Mail address 2" }).fill("cw@example.net");
+  await button("Save").click();
+  const card = page.getByRole("article", { name: "Carla Weiß" });
+  await becomes(() => card.getByRole("img", { name: "Photo of Carla Weiß" }).evaluate((photo) => [photo.naturalWidth, photo.naturalHeight]), [320, 320]);
+  for (const text of ["Buyer · Paper Ltd", "cw@example.net", "Phone · Mobile", "10115 Berlin", "17 May 1980"]) await card.getByText(text).waitFor();
+
+  await button("New group").click();
+  await dialog.getByRole("textbox", { name: "Name", exact: true }).fill("Suppliers");
+  for (const name of ["Carla", "Bob"]) {
+    await dialog.getByRole("combobox", { name: "Add a member" }).fill(name);
+    await dialog.getByRole("option", { name: new RegExp(name) }).click();
+  }
+  await button("Save").click();
+  const members = page.getByRole("article", { name: "Suppliers" }).getByRole("listitem");
+  await becomes(() => members.count(), 2);
+  await members.getByText("Carla Weiß").click();
+  await card.waitFor();
+  await shot(page, "webmail-contacts");
+  await assertAccessibleInBoth(page);
+  await onPhone("contacts");
+  await page.goBack();
+  await button("Write to all").click();
+  const editor = page.getByRole("dialog").or(page.getByRole("region", { name: "New message" }));
+  for (const name of ["Carla Weiß", "Bob Example"]) await editor.getByText(name).first().waitFor();
+  await editor.getByRole("button", { name: /^Discard/ }).click();
+  await editor.waitFor({ state: "detached" });
+});
+
+test("the company's book is for reading, and a large book is fetched as far as it is seen", async () => {
+  const { page, button } = chen;
+  await button("Company").click();
+  await page.getByRole("option", { name: /Bob Example/ }).click();
+  await page.getByRole("article", { name: "Bob Example" }).getByText("bob@example.test").waitFor();
+  assert.equal(await button("Edit").count(), 0);
+
+  const { id } = (await chen.jmap("AddressBook/set", { create: { book: { name: "Customers" } } })).created.book;
+  const cards = Array.from({ length: 210 }, (_, at) => [`c${at}`, { addressBookIds: { [id]: true }, name: { full: `Customer ${100 + at}` } }]);
+  await chen.jmap("ContactCard/set", { create: Object.fromEntries(cards) });
+  await button("Customers").click();
+  await page.getByRole("option", { name: "Customer 100" }).waitFor();
+  assert.ok((await page.getByRole("option").count()) < 40);
+  await page.getByRole("listbox", { name: "Contacts" }).press("End");
+  await page.getByRole("option", { name: "Customer 309" }).waitFor();
+  await page.keyboard.press("ArrowUp");
+  await page.keyboard.press("Enter");
+  await page.getByRole("article", { name: "Customer 308" }).waitFor();
+  await page.keyboard.press("/");
+  await page.keyboard.type("customer 255");
+  await becomes(() => page.getByRole("option").locator("b").allInnerTexts(), ["Customer 255"]);
+});
+
+test("a card of a stranger stays text, and what the form does not know stays in it", async () => {
+  const { page, dialog, button } = chen;
+  const drawing = btoa('<svg xmlns="http://www.w3.org/2000/svg" onload="alert(5)"><image href="https://stranger.invalid/z"/></svg>');
+  const kept = ["X-SHOE-SIZE:44", "IMPP:xmpp:mallory@example.org", "NICKNAME:Mal", "item1.X-ABLabel:Boat"];
+  await chen.dav("card", "odd.vcf", ["BEGIN:VCARD", "VERSION:4.0", "UID:odd", `FN:Mallory ${HOSTILE}`, `ORG:${HOSTILE}`, `NOTE:${HOSTILE}`, "URL:javascript:alert(3)",
+    "item1.TEL:javascript:alert(4)", `PHOTO:data:image/svg+xml;base64,${drawing}`, "PHOTO:https://stranger.invalid/photo.jpg", ...kept, "END:VCARD"]);
+  await page.getByRole("searchbox").fill("mallory");
+  await page.getByRole("option", { name: /Mallory/ }).click();
+  const card = page.getByRole("article", { name: `Mallory ${HOSTILE}` });
+  await card.getByText("javascript:alert(3)").waitFor();
+  assert.equal(await page.locator("main :is(img, script, image)").count(), 0);
+  assert.deepEqual(await card.locator("a").evaluateAll((all) => all.map(({ protocol }) => protocol)), ["tel:", "https:"]);
+  await button("Edit").click();
+  await dialog.getByLabel("Job title").fill("Tester");
+  await dialog.getByRole("textbox", { name: "Phone 1" }).fill("555");
+  await button("Save").click();
+  await card.getByText(/^Tester/).waitFor();
+  const file = await chen.dav("card", "odd.vcf");
+  for (const line of ["TITLE:Tester", "item1.TEL:555", ...kept]) assert.ok(file.includes(line), `${line} is not in ${file}`);
+  await button("Delete").click();
+  await button("Delete", dialog).click();
+  await page.getByText("No contact has these words.").waitFor();
+});
+
+test("tasks are added, ranked, ticked and deleted, and each of these is undone", async () => {
+  const { page, dialog, button, told } = chen;
+  const titles = (group) => page.getByRole("list", { name: group }).locator(".task-title").allInnerTexts();
+  await chen.go("/tasks");
+  await page.getByLabel("New task").waitFor();
+  await page.keyboard.press("n");
+  for (const title of ["Order paper", "Book the train", HOSTILE]) await page.keyboard.type(`${title}\n`);
+  await page.getByLabel("Due").fill("2020-01-31");
+  await page.getByLabel("New task").fill("Send the figures");
+  await page.getByLabel("New task").press("Enter");
+  await becomes(() => titles("Overdue"), ["Send the figures"]);
+  assert.deepEqual(await titles("Without a date"), [HOSTILE, "Book the train", "Order paper"]);
+  await told("deleted", () => button(`Delete ${HOSTILE}`).press("Enter"));
+  await page.keyboard.press("z");
+  await button(HOSTILE).click();
+  await dialog.getByLabel("Title").fill("Prepare the fair");
+  await dialog.getByLabel("Due").fill("2099-06-10");
+  await dialog.getByLabel("Priority").selectOption("High");
+  await dialog.getByLabel("Notes").fill("Posters, samples, price list");
+  await told("saved", () => button("Save").click());
+  const [task] = await chen.find("Task", { text: "fair" });
+  assert.deepEqual([task.due, task.showWithoutTime, task.priority, task.description], ["2099-06-10T00:00:00", true, 1, "Posters, samples, price list"]);
+
+  const progress = async () => (await chen.find("Task", { text: "train" }))[0].progress;
+  await told("done", () => page.getByRole("checkbox", { name: "Done: Book the train" }).press("Space"));
+  assert.equal(await progress(), "completed");
+  assert.equal(await page.evaluate(() => document.activeElement.ariaLabel), "Done: Order paper");
+  await button("Done (1)").click();
+  await chen.clear();
+  await shot(page, "webmail-tasks");
+  await assertAccessibleInBoth(page);
+  await onPhone("tasks");
+  await told("open again", () => page.getByRole("checkbox", { name: "Done: Book the train" }).click());
+  assert.equal(await progress(), "needs-action");
+  await button("Undo").click();
+  await becomes(progress, "completed");
+});
+
+test("a note is saved as it is typed, outlasts an outage and a reload, and overwrites nothing of a phone", async () => {
+  const { page, button } = chen;
+  const text = page.getByLabel("Text of the note");
+  const stored = async () => (await chen.find("Note", {})).map(({ title, description }) => `${title}: ${description}`).sort();
+  await chen.go("/notes");
+  await button("New note").click();
+  await page.getByLabel("Title").and(page.locator(":focus")).waitFor();
+  await page.keyboard.type("Ideas\tA stand with coffee");
+  await page.getByRole("status").getByText("Saved", { exact: true }).waitFor();
+  await becomes(stored, ["Ideas: A stand with coffee"]);
+
+  const outage = () => page.route("**/jmap/api", (route) => (route.request().postData().includes("Note/set") ? route.fulfill({ status: 502 }) : route.fallback()));
+  await outage();
+  await page.keyboard.type(" and cake");
+  await page.getByText("Not saved yet").waitFor();
+  await page.reload();
+  assert.equal(await text.inputValue(), "A stand with coffee and cake");
+  const [{ id }] = await chen.find("Note", {});
+  await chen.jmap("Note/set", { update: { [id]: { description: "A stand with tea" } } });
+  await page.unroute("**/jmap/api");
+  await text.fill("A stand with coffee and cakes");
+  await page.getByText("Both versions are kept.").waitFor();
+  await becomes(stored, ["Ideas (your version): A stand with coffee and cakes", "Ideas: A stand with tea"]);
+  assert.equal(await page.getByLabel("Title").inputValue(), "Ideas (your version)");
+
+  await page.getByRole("button", { name: /stand with tea/ }).click();
+  await chen.jmap("Note/set", { update: { [id]: { description: "A stand with tea\nShort talks at noon" } } });
+  await becomes(() => text.inputValue(), "A stand with tea\nShort talks at noon");
+  await chen.clear();
+  await shot(page, "webmail-notes");
+  await assertAccessibleInBoth(page);
+  await onPhone("notes");
+  await chen.told("deleted", () => button("Delete the note").click());
+  assert.equal((await stored()).length, 1);
+  await button("Undo").click();
+  await becomes(async () => (await stored()).length, 2);
+});

@@ -1,0 +1,308 @@
+// The calendar of the webmail, as anna in Berlin and bob in New York. Needs these two, and a room `pine` that is shown as "Pine room".
+import assert from "node:assert/strict";
+import { after, afterEach, before, test } from "node:test";
+
+import { assertAccessible, assertFits, DESK, finish, launch, PHONE, shot } from "./browser.js";
+import { assertAccessibleInBoth, becomes, HOSTILE, person, URL } from "./planning.js";
+
+const BERLIN = "Europe/Berlin";
+
+let browser, anna, bob;
+before(async () => {
+  browser = await launch();
+  anna = await person(browser, "anna", BERLIN);
+  bob = await person(browser, "bob", "America/New_York");
+});
+afterEach(async () => {
+  for (const one of [anna, bob]) assert.deepEqual(one.complaints.splice(0), []);
+});
+after(async () => {
+  try {
+    for (const one of [anna, bob]) await finish(one);
+  } finally {
+    await browser?.close();
+  }
+});
+
+const events = (who, title) => who.page.locator(`[data-key][aria-label^="${title},"]`);
+const stored = (who, title) => who.find("CalendarEvent", { title });
+
+/** "23 09:00–10:00" for each date that is shown. */
+async function dates(who, title) {
+  const labels = await events(who, title).evaluateAll((all) => all.map((one) => one.ariaLabel));
+  return labels.map((label) => /(\d+) \w+ \d{4}, (\S+?)\s*–\s*([\d:]+)/.exec(label)).map(([, day, from, to]) => `${day} ${from.padStart(5, "0")}–${to.padStart(5, "0")}`);
+}
+
+async function show(who, view, day) {
+  await who.go(`/calendar/${view}/${day}`);
+  if (view !== "list") await who.page.locator(`[data-cells="${view === "month" ? "days" : "hours"}"] [data-day="${day}"]`).waitFor();
+  await who.page.locator('.cal-area[aria-busy="false"]').waitFor();
+}
+
+async function add(who, ...all) {
+  const [{ id }] = await who.folders("Calendar");
+  const whole = (event) => ({ calendarIds: { [id]: true }, duration: "PT1H", ...(!event.showWithoutTime && { timeZone: BERLIN }), ...event });
+  await who.jmap("CalendarEvent/set", { create: Object.fromEntries(all.map((event, at) => [`e${at}`, whole(event)])) });
+}
+
+async function point({ page }, day, hour) {
+  const box = await page.locator(`.cal-column[data-day="${day}"]`).boundingBox();
+  return [box.x + box.width / 2, box.y + (box.height * hour) / 24];
+}
+
+async function drag({ page }, from, to) {
+  await page.mouse.move(...from);
+  await page.mouse.down();
+  await page.mouse.move(...to, { steps: 3 });
+  await page.mouse.up();
+}
+
+async function choose(who, scope, action = "Continue") {
+  await who.dialog.getByRole("radio", { name: scope, exact: true }).check();
+  await who.button(action, who.dialog).click();
+}
+
+test("a weekly meeting keeps its hour when the clocks change, and its dates move alone, from one on, or all", async () => {
+  const { page, dialog, button, told } = anna;
+  await show(anna, "week", "2026-03-16");
+  await page.mouse.click(...(await point(anna, "2026-03-16", 9.2)));
+  await dialog.getByLabel("Title").fill("Stand-up");
+  await dialog.getByLabel("Repeat").selectOption("Weekly");
+  await dialog.getByLabel("End of the series").selectOption("After a number of dates");
+  await dialog.getByLabel("Number of dates").fill("6");
+  await dialog.getByText("Weekly on Monday, 6 times").waitFor();
+  await dialog.getByLabel("Reminders").selectOption("15 minutes before");
+  await told("saved", () => button("Save").click());
+  const [series] = await stored(anna, "Stand-up");
+  assert.deepEqual([series.start, series.timeZone, Object.values(series.alerts)[0].trigger.offset], ["2026-03-16T09:00:00", BERLIN, "-PT15M"]);
+
+  await show(anna, "week", "2026-03-23");
+  await page.getByRole("button", { name: "Sun 29 23 hours" }).waitFor();
+  await drag(anna, await point(anna, "2026-03-23", 9.5), await point(anna, "2026-03-24", 11.5));
+  await told("moved", () => choose(anna, "This date"));
+  const all = async () => { await show(anna, "list", "2026-03-16"); return dates(anna, "Stand-up"); };
+  await becomes(all, ["16 09:00–10:00", "24 11:00–12:00", "30 09:00–10:00", "6 09:00–10:00", "13 09:00–10:00"]);
+
+  await events(anna, "Stand-up").nth(2).click();
+  await button("Delete", dialog).click();
+  await told("deleted", () => choose(anna, "This date", "Delete"));
+  await events(anna, "Stand-up").first().click();
+  await button("Move", dialog).click();
+  await page.getByRole("menuitem", { name: "A day later" }).click();
+  await told("moved", () => choose(anna, "All dates"));
+  // the date that was moved stays where it is, and the one that was deleted stays away
+  await becomes(all, ["17 09:00–10:00", "24 11:00–12:00", "7 09:00–10:00", "14 09:00–10:00"]);
+
+  await events(anna, "Stand-up").nth(2).click();
+  await dialog.getByText("Weekly on Tuesday, 6 times").waitFor();
+  await button("Edit", dialog).click();
+  await choose(anna, "This and the following dates");
+  await dialog.getByText("Weekly on Tuesday, 3 times").waitFor();
+  await dialog.getByLabel("Time of the beginning").fill("14:00");
+  await told("saved", () => button("Save").click());
+  await becomes(all, ["17 09:00–10:00", "24 11:00–12:00", "7 14:00–15:00", "14 14:00–15:00"]);
+  await button("Undo").click();
+  await becomes(all, ["17 09:00–10:00", "24 11:00–12:00", "7 09:00–10:00", "14 09:00–10:00"]);
+  assert.deepEqual((await stored(anna, "Stand-up")).map(({ recurrenceRule }) => recurrenceRule.count), [6]);
+});
+
+test("events are made, stretched and moved by dragging, and all that by keys alone", async () => {
+  const { page, dialog, button, told } = anna;
+  const { keyboard } = page;
+  await show(anna, "week", "2026-02-02");
+  await drag(anna, await point(anna, "2026-02-03", 10.1), await point(anna, "2026-02-03", 11.4));
+  await dialog.getByLabel("Title").fill("Workshop");
+  await told("saved", () => button("Save").click());
+  await becomes(() => dates(anna, "Workshop"), ["3 10:00–11:30"]);
+  await told("moved", async () => drag(anna, await point(anna, "2026-02-03", 11.43), await point(anna, "2026-02-03", 12.93)));
+  assert.equal((await stored(anna, "Workshop"))[0].duration, "PT3H");
+  await keyboard.press("z");
+  await becomes(() => dates(anna, "Workshop"), ["3 10:00–11:30"]);
+
+  // a change that is refused comes back
+  await page.route("**/jmap/api", (route) => (route.request().postData().includes("CalendarEvent/set") ? route.fulfill({ status: 502 }) : route.fallback()));
+  await told("502", async () => drag(anna, await point(anna, "2026-02-03", 10.5), await point(anna, "2026-02-05", 10.5)));
+  await becomes(() => dates(anna, "Workshop"), ["3 10:00–11:30"]);
+  await page.unroute("**/jmap/api");
+
+  await keyboard.press("j");
+  await page.getByRole("heading", { name: /^9\s*–\s*15 February 2026/ }).waitFor();
+  await keyboard.press("n");
+  await dialog.getByLabel("Title").and(page.locator(":focus")).waitFor();
+  await keyboard.type("Review");
+  await keyboard.press("Escape");
+  await button("Keep editing").press("Enter");
+  await told("saved", () => dialog.getByLabel("Title").press("Enter"));
+  await events(anna, "Review").waitFor();
+  const focused = () => page.evaluate(() => document.activeElement.ariaLabel ?? "");
+  for (let stops = 0; !(await focused()).startsWith("Review"); stops++) {
+    assert.ok(stops < 50, "Tab does not lead to the event");
+    await keyboard.press("Tab");
+  }
+  for (const key of ["Shift+ArrowRight", "Shift+ArrowDown", "Shift+ArrowDown", "Control+Shift+ArrowDown"]) await keyboard.press(key);
+  await page.getByRole("status").filter({ hasText: /10 February 2026, 0?9:30\s*–\s*10:45\. Enter saves/ }).waitFor();
+  await told("moved", () => keyboard.press("Enter"));
+  assert.deepEqual((await stored(anna, "Review")).map(({ start, duration }) => [start, duration]), [["2026-02-10T09:30:00", "PT1H15M"]]);
+  assert.match(await focused(), /^Review, Tuesday/);
+  await told("deleted", () => keyboard.press("Delete"));
+  assert.deepEqual(await stored(anna, "Review"), []);
+  await keyboard.press("z");
+  await becomes(() => dates(anna, "Review"), ["10 09:30–10:45"]);
+});
+
+test("a colleague and a room are invited at a time that all have, and the colleague answers", async () => {
+  const { page, dialog, button, told } = anna;
+  const monday = new Date(Date.now() + 14 * 86_400_000);
+  monday.setUTCDate(monday.getUTCDate() + 1 - monday.getUTCDay());
+  const day = monday.toISOString().slice(0, 10);
+  await add(bob, { title: "Dentist", start: `${day}T09:00:00`, duration: "PT2H" }, { title: "Reading", start: `${day}T15:00:00` });
+  await show(anna, "week", day);
+  await button("New event").click();
+  await dialog.getByLabel("Title").fill("Budget");
+  await dialog.getByRole("combobox", { name: "Invite" }).fill("bo");
+  await dialog.getByRole("option", { name: /Bob Example/ }).waitFor();
+  await page.keyboard.press("Enter");
+  await dialog.getByRole("combobox", { name: "Room or equipment" }).click();
+  await dialog.getByRole("option", { name: /Pine room/ }).click();
+  await dialog.getByText("Busy then: Bob Example").waitFor();
+  await dialog.getByRole("img", { name: "Pine room: free" }).waitFor();
+  await dialog.getByRole("img", { name: "Anna Example: free" }).waitFor();
+  assert.doesNotMatch(await dialog.innerHTML(), /Dentist/);
+  await button("Next free time").click();
+  await dialog.getByText("All have time.").waitFor();
+  assert.equal(await dialog.getByLabel("Time of the beginning").inputValue(), "11:00");
+  await anna.clear();
+  await shot(page, "webmail-calendar-invite");
+  await assertAccessibleInBoth(page);
+  await told("invitations", () => button("Save and send").click());
+  await events(anna, "Budget").click();
+  const standing = (name, answer) => dialog.getByRole("listitem").filter({ hasText: name }).getByText(answer, { exact: true }).waitFor();
+  await standing("Pine room", "accepted");
+  await standing("Bob Example", "no answer yet");
+
+  await add(bob, { title: "Call with Lisbon", start: `${day}T11:30:00` });
+  await bob.go("/");
+  await bob.page.getByText(/Budget/).first().click();
+  const invitation = bob.page.getByRole("region", { name: "Invitation" });
+  await invitation.getByText(/11:00\s*–\s*12:00 \(Europe\/Berlin\)/).waitFor();
+  await invitation.getByText("At the same time: Call with Lisbon").waitFor();
+  await bob.button("Maybe", invitation).click();
+  // anna's page hears of it by itself
+  await standing("Bob Example", "maybe");
+  await bob.button("Show the day").click();
+  await events(bob, "Budget").click();
+  assert.equal(await bob.button("Move", bob.dialog).count(), 0);
+  await bob.button("Accept", bob.dialog).click();
+  await standing("Bob Example", "accepted");
+
+  await button("Delete", dialog).click();
+  await dialog.getByText("The guests are told that it is cancelled.").waitFor();
+  await button("Delete", dialog).click();
+  await bob.dialog.getByText("This event is cancelled.").waitFor();
+  await bob.page.keyboard.press("Escape");
+});
+
+test("a calendar is shared: busy times, then reading, then writing, on the colleague's clock", async () => {
+  const { page, dialog, button } = anna;
+  await button("New calendar").click();
+  await dialog.getByLabel("Name").fill("Projects");
+  await dialog.getByRole("radio", { name: "Violet" }).check();
+  await button("Save").click();
+  await button("More for Projects").click();
+  const calendarIds = { [(await anna.folders("Calendar")).find(({ name, color }) => name === "Projects" && color === "#8b46c9").id]: true };
+  // New York has summer time already, Berlin not yet
+  await add(anna, { calendarIds, title: "Launch", start: "2026-03-18T15:00:00" }, { calendarIds, title: "Doctor", start: "2026-03-19T15:00:00", privacy: "private" });
+  await page.getByRole("menuitem", { name: "Share" }).click();
+  await dialog.getByRole("combobox", { name: "Share with" }).or(dialog.getByRole("textbox", { name: "Share with" })).fill("bob");
+  await page.getByRole("option", { name: /Bob Example/ }).click();
+  const allow = async (level) => {
+    await dialog.getByLabel("What Bob Example may do").selectOption(level);
+    await dialog.locator('[role="list"][aria-busy="false"]').waitFor();
+  };
+  await allow("busy");
+  await bob.page.goto(`${URL}/calendar/week/2026-03-18`);
+  await bob.page.getByRole("checkbox", { name: /Projects.*busy times only/ }).waitFor();
+  await becomes(() => dates(bob, "Busy"), ["18 10:00–11:00", "19 10:00–11:00"]);
+
+  await allow("read");
+  await events(bob, "Launch").click();
+  await bob.dialog.getByText(/15:00\s*–\s*16:00 \(Europe\/Berlin\)/).waitFor();
+  assert.equal(await bob.button("Edit", bob.dialog).count(), 0);
+  assert.deepEqual(await dates(bob, "Busy"), ["19 10:00–11:00"]);
+  await allow("write");
+  await bob.button("Move", bob.dialog).click();
+  await bob.told("moved", () => bob.page.getByRole("menuitem", { name: "Half an hour later" }).click());
+  assert.deepEqual((await stored(anna, "Launch")).map(({ start, timeZone }) => [start, timeZone]), [["2026-03-18T15:30:00", BERLIN]]);
+  await bob.page.getByRole("checkbox", { name: /Projects/ }).uncheck();
+  await events(bob, "Launch").waitFor({ state: "detached" });
+  await button("Done", dialog).click();
+});
+
+test("what strangers wrote stays text, and what the editor does not know stays in the event", async () => {
+  const { page, dialog, button, told } = anna;
+  const rule = "RRULE:FREQ=MONTHLY;BYDAY=MO,TU,WE,TH,FR;BYSETPOS=-1";
+  await anna.dav("cal", "odd.ics", ["BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:test", "BEGIN:VEVENT", "UID:odd", "DTSTAMP:20250101T000000Z", "DTSTART:20250131T100000Z",
+    "DTEND:20250131T110000Z", `${rule};COUNT=3`, `SUMMARY:Payday ${HOSTILE}`, `LOCATION:${HOSTILE}`, `DESCRIPTION:${HOSTILE} javascript:alert(3) https://example.test/agenda.`,
+    `X-ALT-DESC;FMTTYPE=text/html:${HOSTILE}`, "CONFERENCE;VALUE=URI:javascript:alert(4)", "COLOR:url(https://stranger.invalid/y)", "X-PHONE:kept", "END:VEVENT", "END:VCALENDAR"]);
+  await page.getByRole("searchbox", { name: "Search events" }).fill("payday");
+  await page.locator("[data-key]").filter({ hasText: "Payday" }).click();
+  await dialog.getByRole("heading", { name: `Payday ${HOSTILE}` }).waitFor();
+  await dialog.getByText("javascript:alert(4)").waitFor();
+  assert.equal(await page.locator("main img, main script, [role=dialog] :is(img, script)").count(), 0);
+  assert.deepEqual(await dialog.locator("a").evaluateAll((all) => [...new Set(all.map(({ href }) => href))]), ["https://stranger.invalid/x", "https://example.test/agenda"]);
+  await button("Edit", dialog).click();
+  assert.equal(await dialog.getByLabel("Repeat").inputValue(), "kept");
+  await dialog.getByLabel("Place").fill("Office");
+  await told("saved", () => button("Save").click());
+  const file = await anna.dav("cal", "odd.ics");
+  for (const line of ["LOCATION:Office", rule, "X-PHONE:kept", "DTSTART:20250131T100000Z"]) assert.ok(file.includes(line), `${line} is not in ${file}`);
+  await page.getByRole("searchbox").fill("");
+});
+
+test("a full week and month are laid out, at a desk and on a phone, with the first day and the zone that were chosen", async () => {
+  const { page, dialog, button } = anna;
+  const { id } = (await anna.folders("Calendar")).at(-1);
+  const on = (day, time, title, duration = "PT1H", more = {}) => ({ title, start: `2026-06-${day}T${time}:00`, duration, ...more });
+  const project = { calendarIds: { [id]: true } };
+  await add(anna, on("08", "09:00", "Team meeting", "PT1H30M", { locations: { 1: { name: "Pine room" } } }), on("08", "13:00", "Lunch with Chen"),
+    on("09", "10:00", "Design review", "PT2H", project), on("09", "11:00", "Interview", "PT1H30M"), on("09", "14:00", "Call Lisbon", "PT30M"), on("09", "16:00", "Figures"),
+    on("09", "17:30", "Choir", "PT1H30M", { privacy: "private" }), on("10", "00:00", "Trade fair", "P3D", { showWithoutTime: true, ...project }), on("10", "08:00", "Train to Hanover", "PT2H"),
+    on("11", "12:00", "Customers at the stand", "PT4H", project), on("12", "22:00", "Night train", "PT10H"), on("12", "00:00", "Bob's birthday", "P1D", { showWithoutTime: true }));
+  await show(anna, "week", "2026-06-10");
+  const box = (title) => events(anna, title).boundingBox();
+  const [review, interview, fair, column] = [await box("Design review"), await box("Interview"), await box("Trade fair"), await page.locator(".cal-column").first().boundingBox()];
+  assert.ok(review.x + review.width <= interview.x + 1, "events at the same time cover each other");
+  assert.equal(Math.round(fair.width / column.width), 3);
+  assert.equal(await events(anna, "Night train").count(), 2);
+  await anna.clear();
+  await shot(page, "webmail-calendar");
+  await assertAccessibleInBoth(page);
+
+  await show(anna, "month", "2026-06-10");
+  const centre = async (day) => { const { x, y, width, height } = await page.locator(`[data-day="${day}"]`).boundingBox(); return [x + width / 2, y + height / 2]; };
+  const lunch = await box("Lunch with Chen");
+  await anna.told("moved", async () => drag(anna, [lunch.x + 30, lunch.y + 10], await centre("2026-06-17")));
+  assert.equal((await stored(anna, "Lunch with Chen"))[0].start, "2026-06-17T13:00:00");
+  await shot(page, "webmail-calendar-month");
+  await assertAccessible(page);
+
+  await anna.jmap("Preferences/set", { update: { singleton: { firstDay: 7, timeZone: "Asia/Tokyo" } } });
+  await page.setViewportSize(PHONE);
+  await page.goto(`${URL}/calendar/week/2026-06-10`);
+  await becomes(() => dates(anna, "Team meeting"), ["8 16:00–17:30"]);
+  assert.equal(await page.locator(".cal-column").first().getAttribute("data-day"), "2026-06-07");
+  for (const view of ["month", "list", "day"]) {
+    await show(anna, view, "2026-06-09");
+    await assertFits(page);
+    await shot(page, `webmail-calendar-phone-${view}`);
+  }
+  await assertAccessible(page);
+  await events(anna, "Design review").click();
+  await button("Edit", dialog).click();
+  await dialog.getByLabel("Title").waitFor();
+  assert.ok(await dialog.evaluate((one) => one.scrollWidth <= one.clientWidth), "the editor is wider than a phone");
+  await shot(page, "webmail-calendar-phone-editor");
+  await button("Cancel").click();
+  await anna.jmap("Preferences/set", { update: { singleton: { firstDay: null, timeZone: null } } });
+  await page.setViewportSize(DESK);
+});
