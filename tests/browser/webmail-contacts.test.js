@@ -87,7 +87,7 @@ test("a contact gets a photo and a group, and the group gets a message", async (
   await onPhone("contacts");
   await page.goBack();
   await button("Write to all").click();
-  const editor = page.getByRole("dialog").or(page.getByRole("region", { name: "New message" }));
+  const editor = page.getByRole("dialog", { name: "New message" });
   for (const name of ["Carla Weiß", "Bob Example"]) await editor.getByText(name).first().waitFor();
   await editor.getByRole("button", { name: /^Discard/ }).click();
   await editor.waitFor({ state: "detached" });

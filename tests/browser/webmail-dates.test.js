@@ -5,6 +5,7 @@ import { test } from "node:test";
 
 import { runnerImport } from "../../node/web/node_modules/vite/dist/node/index.js";
 
+Object.defineProperty(globalThis, "navigator", { value: { language: "en-US", languages: ["en-US"] } });
 const root = join(import.meta.dirname, "../../node/web");
 const load = async (name) => (await runnerImport(join(root, `src/mail/calendar/${name}.ts`), { root, logLevel: "error" })).module;
 const [{ firstFree, inLanes, sideBySide }, time, rules] = await Promise.all(["layout", "time", "rule"].map(load));

@@ -186,6 +186,8 @@ test("a colleague and a room are invited at a time that all have, and the collea
   const invitation = bob.page.getByRole("region", { name: "Invitation" });
   await invitation.getByText(/11:00\s*–\s*12:00 \(Europe\/Berlin\)/).waitFor();
   await invitation.getByText("At the same time: Call with Lisbon").waitFor();
+  await shot(bob.page, "webmail-invitation");
+  await assertAccessible(bob.page);
   await bob.button("Maybe", invitation).click();
   // anna's page hears of it by itself
   await standing("Bob Example", "maybe");
@@ -200,6 +202,26 @@ test("a colleague and a room are invited at a time that all have, and the collea
   await button("Delete", dialog).click();
   await bob.dialog.getByText("This event is cancelled.").waitFor();
   await bob.page.keyboard.press("Escape");
+});
+
+test("the invitation of a stranger comes into the calendar only when it is answered", async () => {
+  const { page, context, button } = bob;
+  const message = ["From: Dora <dora@stranger.invalid>", "To: bob@example.test", "Subject: Our offer", "MIME-Version: 1.0", "Content-Type: text/calendar; method=REQUEST", "",
+    "BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:test", "METHOD:REQUEST", "BEGIN:VEVENT", "UID:offer", "DTSTAMP:20250101T000000Z", "DTSTART:20990105T150000Z", "DTEND:20990105T160000Z",
+    `SUMMARY:Offer ${HOSTILE}`, "ORGANIZER:mailto:dora@stranger.invalid", "ATTENDEE;RSVP=TRUE:mailto:bob@example.test", "END:VEVENT", "END:VCALENDAR", ""];
+  const uploaded = await context.request.post(`${URL}/jmap/upload/me`, { data: message.join("\r\n"), headers: { "X-Posthouse-Request": "1", "Content-Type": "message/rfc822" } });
+  const inbox = (await bob.folders("Mailbox")).find(({ role }) => role === "inbox");
+  await bob.jmap("Email/import", { emails: { offer: { blobId: (await uploaded.json()).blobId, mailboxIds: { [inbox.id]: true } } } });
+  await bob.go("/");
+  await page.getByText("Our offer").first().click();
+  const invitation = page.getByRole("region", { name: "Invitation" });
+  await invitation.getByText(`Offer ${HOSTILE}`).waitFor();
+  await invitation.getByText("You have nothing else then.").waitFor();
+  assert.deepEqual(await stored(bob, "Offer"), []);
+  await button("Accept").click();
+  await invitation.getByRole("button", { name: "Accept", pressed: true }).waitFor();
+  const [{ participants }] = await stored(bob, "Offer");
+  assert.equal(Object.values(participants).find(({ calendarAddress }) => calendarAddress === "mailto:bob@example.test").participationStatus, "accepted");
 });
 
 test("a calendar is shared: busy times, then reading, then writing, on the colleague's clock", async () => {

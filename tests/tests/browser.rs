@@ -82,6 +82,26 @@ fn calendars_are_shared_and_imported_in_the_browser() -> Result<()> {
 }
 
 #[test]
+fn meetings_are_planned_in_the_webmail() -> Result<()> {
+    install()?;
+    run(&mut scenarios("webmail-dates.test.js"), "the calendar's arithmetic")?;
+    let node = TestNode::start()?;
+    node.json(["resource", "add", "pine", "--address", "pine", "--display-name", "Pine room"])?;
+    let mut command = scenarios("webmail-planning.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    run(&mut command, "the calendar")
+}
+
+#[test]
+fn contacts_tasks_and_notes_are_kept_in_the_webmail() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut command = scenarios("webmail-contacts.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    run(&mut command, "contacts, tasks and notes")
+}
+
+#[test]
 fn rules_templates_and_tables_of_users_are_handled_in_the_browser() -> Result<()> {
     install()?;
     let node = TestNode::start()?;
