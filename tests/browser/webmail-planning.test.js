@@ -1,6 +1,7 @@
 // The calendar of the webmail, as anna in Berlin and bob in New York. Needs these two, and a room `pine` that is shown as "Pine room".
 import assert from "node:assert/strict";
 import { after, afterEach, before, test } from "node:test";
+import { gzipSync } from "node:zlib";
 
 import { assertAccessible, assertFits, DESK, finish, launch, PHONE, shot } from "./browser.js";
 import { assertAccessibleInBoth, becomes, HOSTILE, person, URL } from "./planning.js";
@@ -61,6 +62,18 @@ async function choose(who, scope, action = "Continue") {
   await who.dialog.getByRole("radio", { name: scope, exact: true }).check();
   await who.button(action, who.dialog).click();
 }
+
+test("opening the calendar loads at most 80 KB", async (t) => {
+  const { page } = anna;
+  const sizes = [];
+  const count = (response) => /\.(js|css)$/.test(response.url()) && sizes.push(response.body().then((body) => gzipSync(body, { level: 9 }).length));
+  page.on("response", count);
+  await show(anna, "week", "2026-03-16");
+  page.off("response", count);
+  const bytes = (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0);
+  t.diagnostic(`${bytes} bytes in ${sizes.length} files`);
+  assert.ok(bytes > 20_000 && bytes <= 80_000, `${bytes} bytes`);
+});
 
 test("a weekly meeting keeps its hour when the clocks change, and its dates move alone, from one on, or all", async () => {
   const { page, dialog, button, told } = anna;

@@ -25,7 +25,7 @@ function moves(shown: Shown): [string, Times][] {
   ];
 }
 
-export function Details({ shown, zone, actions, onEdit, onCopy, onClose }: Props) {
+export default function Details({ shown, zone, actions, onEdit, onCopy, onClose }: Props) {
   const { event, calendar, guest } = shown;
   const series = useQuery({ queryKey: [EVENT, "series", event.accountId, event.baseEventId], queryFn: () => seriesOf(event), enabled: !!event.baseEventId, ...FRESH }).data;
   const [scope, setScope] = useState<Scope>("all");

@@ -1,6 +1,6 @@
 import "./calendar.css";
 
-import { Button, NativeSelect, SegmentedControl } from "@mantine/core";
+import { Button, NativeSelect } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { lazy, Suspense, useEffect, useMemo, useRef, useState } from "react";
 
@@ -13,7 +13,6 @@ import { timeZone, usePreferences } from "../preferences";
 import { Tool } from "../shell/icon";
 import { useKeys } from "../shell/keys";
 import { moveEvent, removeEvent, type Scope, subjectOf } from "./changes";
-import { Details, Which } from "./details";
 import type { Editing } from "./draft";
 import { hasGuests, MOST_FOUND, type Shown, useEvents } from "./events";
 import { type Actions, useGestures } from "./gestures";
@@ -22,8 +21,9 @@ import { SmallMonth } from "./small-month";
 import { at, type Day, daysOf, knownZone, localOf, parseDay, step, type Times, timingOf, today, type View } from "./time";
 import { daysText, dayText, whenText } from "./words";
 
-const editor = () => import("./editor");
-const Editor = lazy(editor);
+const Editor = lazy(() => import("./editor"));
+const Details = lazy(() => import("./details"));
+const Which = lazy(() => import("./details").then(({ Which }) => ({ default: Which })));
 
 type Open =
   | { what: "details"; shown: Shown }
@@ -67,9 +67,12 @@ export default function CalendarPage() {
   const close = () => setOpen(undefined);
   const goTo = (to: View, date: Day) => { setTyped(""); follow(); go([to, date.toString()]); };
   useEffect(() => {
-    // after the grid, but before somebody types a title into a form that is not there yet
-    if (!isLoading) editor().catch(() => undefined);
-  }, [isLoading]);
+    // at the first sign of life, so that nobody types a title into a form that is not there yet
+    const done = new AbortController();
+    const load = () => { done.abort(); Promise.all([import("./editor"), import("./details")]).catch(() => undefined); };
+    for (const sign of ["pointermove", "pointerdown", "keydown"]) addEventListener(sign, load, { signal: done.signal });
+    return () => done.abort();
+  }, []);
 
   const writable = calendars?.filter((calendar) => calendar.mayWrite) ?? [];
   const usual = writable.find((calendar) => calendar.isOwn && calendar.isVisible !== false) ?? writable[0];
@@ -118,7 +121,11 @@ export default function CalendarPage() {
       <Search label={t("Search events")} value={typed} onChange={setTyped} />
       {isPhone
         ? <NativeSelect className="cal-second" aria-label={t("View|of the calendar")} data={views} value={view} onChange={(event) => goTo(event.target.value as View, day)} />
-        : <SegmentedControl aria-label={t("View|of the calendar")} data={views} value={view} onChange={(to) => goTo(to as View, day)} />}
+        : (
+          <div role="group" className="cal-views" aria-label={t("View|of the calendar")}>
+            {views.map(({ value, label }) => <button key={value} type="button" className="gw-plain" aria-pressed={value === view} onClick={() => goTo(value, day)}>{label}</button>)}
+          </div>
+        )}
     </>
   );
   const shared = { days, day, events, zone, actions, gestures };
@@ -137,8 +144,8 @@ export default function CalendarPage() {
         </div>
         <span id="cal-how" hidden>{t("Shift and the arrows move it; with Ctrl they change its end.")}</span>
       </div>
-      {detailed && <Details shown={detailed} zone={zone} actions={actions} onEdit={() => edit(detailed)} onCopy={usual && (() => copy(detailed))} onClose={close} />}
-      {open?.what === "which" && <Which {...open} onClose={close} />}
+      {detailed && <Suspense><Details shown={detailed} zone={zone} actions={actions} onEdit={() => edit(detailed)} onCopy={usual && (() => copy(detailed))} onClose={close} /></Suspense>}
+      {open?.what === "which" && <Suspense><Which {...open} onClose={close} /></Suspense>}
       {open?.what === "editor" && <Suspense><Editor editing={open.editing} calendars={calendars ?? []} zone={zone} onClose={close} /></Suspense>}
     </Frame>
   );

@@ -1,6 +1,5 @@
 // Small parts that calendar, contacts, tasks and notes have in common.
-import "../more-styles";
-import "./groupware.css";
+import "./styles";
 
 import { Button, Group, Modal, Text } from "@mantine/core";
 import { useMediaQuery } from "@mantine/hooks";
