@@ -67,7 +67,7 @@ function cut(series: CalendarEvent, date: string): Promise<Undo> {
 const pattern = (rule?: Rule | null) => rule && { ...rule, until: undefined, count: undefined };
 
 /** Exceptions are known by the date that they replace. They go along with the series, or would be dates of their own. */
-function withExceptions(event: CalendarEvent, changes: Patch): Patch {
+function withExceptions({ event, before }: Subject, changes: Patch): Patch {
   if (!event.recurrenceOverrides || !("start" in changes || "recurrenceRule" in changes)) return changes;
   const after = { ...event, ...changes } as CalendarEvent;
   if (event.recurrenceRule && !after.recurrenceRule) return { ...changes, recurrenceOverrides: null };
@@ -83,11 +83,13 @@ function withExceptions(event: CalendarEvent, changes: Patch): Patch {
       return [localText(local(date).add(from.until(to))), start === date ? rest : override] as const;
     })
     .filter(([date, override]) => (isKept || (override.excluded && keepsDays)) && !(until && date > until));
+  // left alone, the server takes them along, with all that other programs have stored in them
+  if (!before && !("recurrenceOverrides" in changes) && entries.length === Object.keys(event.recurrenceOverrides).length) return changes;
   return { ...changes, recurrenceOverrides: orNull(Object.fromEntries(entries)) };
 }
 
 async function store({ event, before }: Subject, wanted: Patch): Promise<Undo> {
-  const changes = withExceptions(event, wanted);
+  const changes = withExceptions({ event, before }, wanted);
   if (!before) return patched(event, changes);
   // the old series lets go of its rooms before the new one asks for them
   const mend = await cut(before, event.start);
@@ -128,14 +130,14 @@ export async function moveEvent({ event, start, end }: Shown, times: Times, scop
   const own = { start: timing.start, duration: timing.duration! };
   const action = async () => {
     const subject = await subjectOf(event, scope);
-    if (subject.event === event) return store(subject, difference({ ...event }, own));
+    if (subject.event === event && !event.recurrenceRule) return store(subject, difference({ ...event }, own));
     // a date that is an exception already goes where it was dropped, too
     const exception = subject.event.recurrenceOverrides?.[event.recurrenceId!];
     const changes = difference({ ...subject.event }, seriesMoved(subject.event, event, local(own.start), own.duration));
     if (!exception?.start && !exception?.duration) return store(subject, changes);
     const recurrenceOverrides = { ...subject.event.recurrenceOverrides, [event.recurrenceId!]: { ...exception, ...own } };
-    await store({ ...subject, event: { ...subject.event, recurrenceOverrides } }, { recurrenceOverrides, ...changes });
-    return undefined;
+    const undo = await store({ ...subject, event: { ...subject.event, recurrenceOverrides } }, { recurrenceOverrides, ...changes });
+    return subject.before ? undo : () => patch(subject.event, inverse(subject.event, { recurrenceOverrides, ...changes }));
   };
   const shown = (list: CalendarEvent[]) => list.map((one) => (one.id === event.id && one.accountId === event.accountId ? { ...one, ...own } : one));
   if (!times.start.equals(start) || !times.end.equals(end)) done(t("The event is moved."), await changing(EVENT, action, shown));

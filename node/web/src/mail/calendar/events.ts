@@ -149,7 +149,7 @@ export function useEvents(calendars: Folder[] | undefined, wanted: Wanted, zone:
   const accounts = [...new Set(visible.map(({ accountId }) => accountId))];
   const identities = useQueries({ queries: accounts.map(identitiesOf), combine: lists });
   const query = useQuery({
-    queryKey: [EVENT, "list", visible.map(({ key }) => key), JSON.stringify(wanted), zone],
+    queryKey: [EVENT, "list", visible.map(({ key, mayRead }) => [key, mayRead]), JSON.stringify(wanted), zone],
     queryFn: async ({ signal }) => {
       const idsOf = (accountId: string) => visible.filter((one) => one.accountId === accountId).map(({ id }) => id);
       // all or nothing: a calendar that cannot be read must not look like a free one

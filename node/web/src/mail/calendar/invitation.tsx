@@ -74,7 +74,7 @@ export default function Invitation(props: Props) {
   const takesTime = (one: CalendarEvent) => one.uid !== uid && one.status !== "cancelled" && one.freeBusyStatus !== "free"
     && one.participants?.[guestIn(one, identities) ?? ""]?.participationStatus !== "declined" && isReadable(one, zone) && timesIn(one, zone).from < times.to;
   const conflicts = others?.filter(takesTime);
-  const isOpen = !!calendar && !isCancelled && !stored.error && (!!stored.data || ["request", "publish", undefined].includes(method));
+  const isOpen = !!calendar && !isCancelled && !stored.error && (!!stored.data || (["request", "publish", undefined].includes(method) && !event.recurrenceId));
   const add = async () => {
     const id = await changing(EVENT, () => create(EVENT, accountId, { ...event, calendarIds: { [calendar.id]: true } }));
     return seriesOf({ ...event, accountId, id, baseEventId: null });
@@ -87,6 +87,7 @@ export default function Invitation(props: Props) {
   const remark = isCancelled ? t("This event is cancelled.")
     : method === "cancel" ? t("The message cancels this event, but your calendar still has it.")
     : method === "reply" ? undefined
+    : !stored.data && event.recurrenceId ? t("This is one date of a series that your calendar does not have. Answer the invitation to the series, or write to the organiser.")
     : age < 0 ? t("The event has changed since this message. This is how it is now.")
     : age > 0 ? t("The message has a newer version than your calendar, which has not taken it over. Ask the organiser.") : undefined;
   return (

@@ -43,7 +43,7 @@ function useFocusOn(isFree: boolean, events: Shown[]) {
   const wanted = useRef<string>(undefined);
   const area = useRef<HTMLDivElement>(null);
   useEffect(() => {
-    if (!isFree || !wanted.current || ![document.body, area.current].includes(document.activeElement as HTMLElement)) return;
+    if (!isFree || !wanted.current || !document.activeElement?.contains(area.current)) return;
     (area.current?.querySelector<HTMLElement>(`[data-key="${CSS.escape(wanted.current)}"]`) ?? area.current)?.focus({ preventScroll: true });
   }, [isFree, events]);
   return { area, follow: (shown?: Shown) => void (wanted.current = shown?.key) };

@@ -76,7 +76,7 @@ export function useFresh(type: string) {
 export async function changing<R, T = never>(type: string, action: () => Promise<R>, shown?: (list: T[]) => T[]): Promise<R> {
   const lists = { queryKey: [type, "list"] };
   waiting.set(type, (waiting.get(type) ?? 0) + 1);
-  if (shown) void queries.cancelQueries(lists, { revert: false, silent: true });
+  if (shown) void queries.cancelQueries(lists);
   const before = shown ? queries.getQueriesData<T[]>(lists) : [];
   if (shown) queries.setQueriesData<T[]>(lists, (list) => list && shown(list));
   const done = last.then(action);
