@@ -9,7 +9,7 @@ import { preferences } from "../preferences";
 import { queries } from "../queries";
 import { distinct, isSame, readMailto, written } from "./addresses";
 import { type Draft, following, type Ids, type Piece, randomId } from "./draft";
-import { cleaned, escaped, htmlOf, isPicture, linesOf, quotedText, textOf } from "./html";
+import { cleaned, escaped, htmlOf, isPicture, linesOf, loadSanitiser, quotedText, textOf } from "./html";
 import type { Address, Wish } from "./open";
 import { identities, type Identity, signatureHtml, signatureText, writerOf } from "./writers";
 
@@ -45,13 +45,15 @@ function blank(identity: Identity, isPlain: boolean, text = ""): Draft {
 export async function begin(wish: Exclude<Wish, { kind: "kept" }>): Promise<Begun> {
   if (wish.kind === "new" || wish.kind === "mailto") {
     const { to = [], cc = [], bcc = [], subject = "", text } = wish.kind === "mailto" ? readMailto(wish.url) : { cc: [], bcc: [], ...wish };
-    const draft = blank((await identities())[0], preferences().plainText, text);
+    const [identity] = await identities();
+    if (identity.htmlSignature) await loadSanitiser();
+    const draft = blank(identity, preferences().plainText, text);
     return [{ ...draft, to, cc, bcc: distinct([...bcc, ...draft.bcc]), subject }, new Map()];
   }
   const isDraft = wish.kind === "draft";
   const asked = { accountId: wish.accountId, ids: [wish.emailId], properties: [...PROPERTIES, isDraft ? "bodyValues" : "quotedHtml"], fetchAllBodyValues: isDraft };
   const got = call<Got<Source>>("Email/get", asked).catch((error: unknown) => (isPassing(error) && /reply|all/.test(wish.kind) ? asKept(wish, error) : Promise.reject(error)));
-  const [{ accountId, list: [source], state }, all] = await Promise.all([got, identities()]);
+  const [{ accountId, list: [source], state }, all] = await Promise.all([got, identities(), loadSanitiser()]);
   if (!source) throw problemOf({ type: "notFound" });
   const identity = await identityFor(source, accountId, all, isDraft);
   const draft = isDraft ? reopened(source, identity) : answer(wish.kind, source, identity, all);

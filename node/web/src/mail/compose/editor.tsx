@@ -8,7 +8,7 @@ import { Problem } from "../../shared/api/client";
 import { locale, t } from "../../shared/language";
 import { sizeOf } from "../inbox/words";
 import { useJmapSession } from "../jmap/session";
-import { notify } from "../notices";
+import { complain, notify } from "../notices";
 import { timeZone } from "../preferences";
 import { linkTo } from "../shell/address";
 import { Icon, Tool } from "../shell/icon";
@@ -16,7 +16,7 @@ import { distinct, isSame, readAddresses, written } from "./addresses";
 import { Body } from "./body";
 import { doubt, mistake, tooLarge } from "./checks";
 import { type Field, FIELDS, filesOf, usedPieces } from "./draft";
-import { cleaned, isPicture, linesOf, textOf } from "./html";
+import { cleaned, isPicture, linesOf, loadSanitiser, textOf } from "./html";
 import { claim } from "./keep";
 import { Later, usualTimes } from "./later";
 import { compose } from "./open";
@@ -27,7 +27,7 @@ import { IDENTITIES, type Identity, signatureHtml, signatureText, writerOf } fro
 import { mayWorkLater, Writing } from "./writing";
 
 /** The signature and the hidden copies go with the identity. */
-function writeAs(writing: Writing, squire: Squire | null, before: Identity | undefined, next: Identity) {
+async function writeAs(writing: Writing, squire: Squire | null, before: Identity | undefined, next: Identity) {
   const { bcc, body, isPlain } = writing.draft;
   writing.change({ ...writerOf(next), bcc: distinct([...bcc.filter((one) => !before?.bcc?.some((old) => isSame(old, one))), ...(next.bcc ?? [])]) });
   if (isPlain) {
@@ -35,6 +35,7 @@ function writeAs(writing: Writing, squire: Squire | null, before: Identity | und
     const at = old ? body.indexOf(old) : body.search(/\n\n.*\n>|\n\n----- |$/);
     if (at >= 0) writing.change({ body: body.slice(0, at) + signatureText(next) + body.slice(at + old.length) });
   } else if (squire) {
+    await loadSanitiser();
     const root = squire.saveUndoState().getRoot();
     const [old, html] = [root.querySelector(":scope > [data-signature]"), signatureHtml(next)];
     root.insertBefore(cleaned(html && `${old ? "" : linesOf("")}<div data-signature="">${html}</div>`), old ?? root.querySelector(":scope > [data-quoted]"));
@@ -181,7 +182,8 @@ export function Editor({ writing, isInFront, show, done }: { writing: Writing; i
             <div className="compose-row">
               <label htmlFor={`${id}-from`}>{t("From")}</label>
               <select id={`${id}-from`} value={draft.identityId} onChange={(event) => {
-                writeAs(writing, squire.current, all.find(({ id }) => id === draft.identityId), all.find(({ id }) => id === event.currentTarget.value)!);
+                const [before, next] = [draft.identityId, event.currentTarget.value].map((wanted) => all.find(({ id }) => id === wanted));
+                writeAs(writing, squire.current, before, next!).catch(complain);
                 if (draft.isPlain) setRound(round + 1);
               }}>
                 {!writers.some(({ id }) => id === draft.identityId) && <option value={draft.identityId} disabled>{written(draft.from)}</option>}

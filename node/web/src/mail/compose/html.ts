@@ -2,7 +2,7 @@
 //
 // The page's policy refuses `style` attributes in whatever is parsed, and allows styles that a script sets. So they are parsed under
 // another name and set afterwards: they are shown and sent, and the policy stays as strict as it is.
-import purify from "dompurify";
+import type { DOMPurify } from "dompurify";
 
 const ALLOWED_TAGS = ("a abbr address b big blockquote br caption center cite code col colgroup dd del div dl dt em font h1 h2 h3 h4 h5 h6 hr i img ins kbd li mark ol p pre q s " +
   "small span strike strong sub sup table tbody td tfoot th thead tr tt u ul").split(" ");
@@ -37,10 +37,15 @@ function setStyles(fragment: DocumentFragment) {
   }
 }
 
+let purify: DOMPurify | undefined;
+
+/** Before [cleaned]. A message that is only typed does without it. */
+export const loadSanitiser = async () => void (purify ??= (await import("dompurify")).default);
+
 /** Harmless, in a document that loads nothing. Pictures of other servers are not shown, and keep their address in `data-src`. */
 export function cleaned(html: string): DocumentFragment {
   const options = { ALLOWED_TAGS, ALLOWED_ATTR, ALLOW_DATA_ATTR: false, ALLOW_ARIA_ATTR: false };
-  const fragment = purify.sanitize(disarmed(html), { ...options, RETURN_DOM_FRAGMENT: true }) ?? new DocumentFragment();
+  const fragment = purify!.sanitize(disarmed(html), { ...options, RETURN_DOM_FRAGMENT: true }) ?? new DocumentFragment();
   setStyles(fragment);
   for (const picture of fragment.querySelectorAll("img")) {
     const source = picture.getAttribute("src") ?? "";
@@ -57,7 +62,7 @@ export function cleaned(html: string): DocumentFragment {
   return fragment;
 }
 
-/** What the editor itself has written, with its marks for the selection. */
+/** What the editor itself has written, with its marks for the selection. In a document that loads and runs nothing. */
 export function restored(html: string): DocumentFragment {
   const template = document.createElement("template");
   template.innerHTML = disarmed(html);
@@ -93,7 +98,8 @@ export const sourceOf = (picture: Blob) => new Promise<string>((resolve) => {
 
 /** As other programs need it. */
 export function outgoing(html: string): string {
-  const fragment = cleaned(html);
+  const fragment = restored(html);
+  fragment.querySelectorAll("[class], [tabindex]").forEach((element) => ["class", "tabindex"].forEach((name) => element.removeAttribute(name)));
   for (const picture of fragment.querySelectorAll("img")) {
     const { cid, src } = picture.dataset;
     if (cid || src) picture.setAttribute("src", cid ? `cid:${cid}` : src!);
@@ -145,7 +151,7 @@ function textIn(parent: Node, isVerbatim: boolean): string {
 
 /** `own`: without what is quoted, forwarded or the signature. */
 export function textOf(html: string, own = false): string {
-  const fragment = cleaned(html);
+  const fragment = restored(html);
   if (own) fragment.querySelectorAll("blockquote, [data-quoted], [data-signature]").forEach((element) => element.remove());
   return textIn(fragment, false).replaceAll("\u00a0", " ").replaceAll("\u200b", "").replace(/\n$/, "");
 }

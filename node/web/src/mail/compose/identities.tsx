@@ -13,7 +13,7 @@ import { set } from "../jmap/client";
 import { complain, notify } from "../notices";
 import { queries } from "../queries";
 import { isAddress, readAddresses, written } from "./addresses";
-import { cleaned, htmlOf, isPicture, textOf } from "./html";
+import { cleaned, htmlOf, isPicture, loadSanitiser, textOf } from "./html";
 import { insertPicture, Rich } from "./rich";
 import { IDENTITIES, type Identity, signatureHtml } from "./writers";
 
@@ -25,6 +25,7 @@ const reload = () => queries.invalidateQueries({ queryKey: IDENTITIES.queryKey }
 export default function IdentitiesPage() {
   const { data: all, error } = useQuery(IDENTITIES);
   const [edited, setEdited] = useState<string>();
+  const edit = (id: string) => void loadSanitiser().then(() => setEdited(id), complain);
   const remove = (id: string) => set("Identity", { destroy: [id] }).then(reload, complain);
   return (
     <Page title={t("Senders and signatures")} about={t("The names and addresses that you write with, each with a signature of its own.")}>
@@ -40,7 +41,7 @@ export default function IdentitiesPage() {
               {edited !== one.id && (
                 <Group gap="xs">
                   {one.mayDelete && <Button variant="default" size="xs" aria-label={t("Remove {name}", { name: written(one) })} onClick={() => void remove(one.id)}>{t("Remove")}</Button>}
-                  <Button variant="default" size="xs" aria-label={t("Change {name}", { name: written(one) })} onClick={() => setEdited(one.id)}>{t("Change")}</Button>
+                  <Button variant="default" size="xs" aria-label={t("Change {name}", { name: written(one) })} onClick={() => edit(one.id)}>{t("Change")}</Button>
                 </Group>
               )}
             </Group>
@@ -52,7 +53,7 @@ export default function IdentitiesPage() {
       ))}
       {all?.[0] && (edited === ""
         ? <Paper withBorder p="md"><Form identity={{ ...all[0], id: "" }} done={() => setEdited(undefined)} /></Paper>
-        : <Group><Button variant="default" onClick={() => setEdited("")}>{t("Add a sender")}</Button></Group>)}
+        : <Group><Button variant="default" onClick={() => edit("")}>{t("Add a sender")}</Button></Group>)}
     </Page>
   );
 }

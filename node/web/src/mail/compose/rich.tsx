@@ -3,7 +3,7 @@ import { type KeyboardEvent, useEffect, useRef, useState } from "react";
 import Squire from "squire-rte";
 
 import { t } from "../../shared/language";
-import { cleaned, isPicture, restored, sourceOf, textOf } from "./html";
+import { cleaned, htmlOf, isPicture, loadSanitiser, restored, sourceOf, textOf } from "./html";
 
 // Squire sets styles as attributes, which the page's policy refuses: see html.ts.
 const { setAttribute } = Element.prototype;
@@ -24,9 +24,15 @@ export async function insertPicture(squire: Squire, file: File) {
   squire.focus().saveUndoState().insertImage(picture.src, { alt: file.name, width: String(Math.min(picture.naturalWidth, WIDEST) || WIDEST) });
 }
 
+async function insert(squire: Squire, data: DataTransfer) {
+  const [html, text] = [data.getData("text/html"), data.getData("text/plain")];
+  if (html && (await loadSanitiser().then(() => true, () => false))) squire.insertHTML(htmlOf(cleaned(html)), true);
+  else squire.insertPlainText(text, true);
+}
+
 interface Props {
   label: string;
-  /** Only what it begins with. */
+  /** Only what it begins with; cleaned. */
   html: string;
   ready: (squire: Squire) => void;
   change: (squire: Squire) => void;
@@ -39,6 +45,7 @@ export function Rich(props: Props) {
   const root = useRef<HTMLDivElement>(null);
   const latest = useRef(props);
   latest.current = props;
+  const isDragged = useRef(false);
   const [squire, setSquire] = useState<Squire>();
   const [link, setLink] = useState<string>();
   useEffect(() => {
@@ -48,7 +55,8 @@ export function Rich(props: Props) {
     const editor = new Squire(element, {
       blockAttributes: { dir: "auto" },
       undo: { documentSizeThreshold: 1_000_000, undoLimit: 30 },
-      sanitizeToDOMFragment: (html) => document.adoptNode(cleaned(html)),
+      // what others have written is cleaned before Squire gets it
+      sanitizeToDOMFragment: (html) => document.adoptNode(restored(html)),
       toPlainText: textOf,
     });
     editor.setHTML(latest.current.html);
@@ -80,11 +88,18 @@ export function Rich(props: Props) {
           askLink();
         }}
         onPasteCapture={(event) => {
-          // programs for texts and tables bring a picture of what was copied along
-          if (event.clipboardData.files.length === 0 || event.clipboardData.types.includes("text/rtf")) return;
           event.preventDefault();
           event.stopPropagation();
-          props.take([...event.clipboardData.files]);
+          const { files, types } = event.clipboardData;
+          // programs for texts and tables bring a picture of what was copied along
+          if (files.length > 0 && !types.includes("text/rtf")) props.take([...files]);
+          else if (squire && !props.isLocked) void insert(squire, event.clipboardData);
+        }}
+        onDragStart={() => (isDragged.current = true)} onDragEnd={() => (isDragged.current = false)}
+        onDropCapture={(event) => {
+          if (isDragged.current || !squire || !event.dataTransfer.types.includes("text/html")) return;
+          event.preventDefault();
+          void insert(squire.focus(), event.dataTransfer);
         }} />
       {link !== undefined && (
         <div className="compose-bar">
