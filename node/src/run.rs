@@ -27,7 +27,7 @@ use posthouse_auth::{Gate, ServerTls};
 use posthouse_cluster::network::Network;
 use posthouse_http::SilentPort;
 use posthouse_local::{Layout, NodeConfig, Port, notice::SetupNotice, write_file};
-use posthouse_provisioning::{Answers, Checker, Joiner, PortProblem, apply, web};
+use posthouse_provisioning::{Answers, Checker, Joiner, PortProblem, apply, web as setup_pages};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -226,14 +226,19 @@ async fn set_up(
         offered::Offered::Applied => return Ok(true),
         offered::Offered::Stopped => return Ok(false),
     }
-    let code = web::WebSetup::generate_code();
+    let code = setup_pages::WebSetup::generate_code();
     let host = nix::unistd::gethostname()
         .ok()
         .and_then(|name| name.into_string().ok())
         .unwrap_or_default();
     let opener = Arc::new(SetupOpener(lazy.clone()));
-    let setup =
-        web::WebSetup::new(code.clone(), checker(&layout.data, config), opener, VERSION, host);
+    let setup = setup_pages::WebSetup::new(
+        code.clone(),
+        checker(&layout.data, config),
+        opener,
+        VERSION,
+        host,
+    );
     setup.join_by(Arc::new(joiner));
     setup.restore_by(Arc::new(FolderRestorer::new(layout, config, lazy)));
     let addresses = config.addresses().into_iter().filter(|(port, _)| *port == Port::Admin);
@@ -257,7 +262,7 @@ async fn set_up(
     let pages = stop.child_token();
     let mut tasks = tokio::task::JoinSet::new();
     for (_, listener) in listeners {
-        let router = posthouse_http::pages(web::router(setup.clone()));
+        let router = posthouse_http::pages(setup_pages::router(setup.clone()));
         let options =
             services::http_options(Some(tls.clone()), Gate::new(), services::SETUP_LIMITS);
         tasks.spawn(posthouse_http::serve(listener, options, router, pages.clone()));
