@@ -13,4 +13,4 @@ mod serve;
 pub use mail::Web;
 #[doc(hidden)]
 pub use mail::fuzz as fuzz_message;
-pub use serve::{Client, Context, Shared, router};
+pub use serve::{Client, Context, Shared, methods, router};

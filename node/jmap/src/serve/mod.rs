@@ -76,6 +76,12 @@ pub fn router(context: Arc<Context>) -> Router {
     router.route_layer(from_fn_with_state(context.stores.clone(), at_level)).with_state(context)
 }
 
+/// The names of all methods, for tests that must leave none out.
+#[doc(hidden)]
+pub fn methods() -> Vec<&'static str> {
+    area::ALL.iter().flat_map(|area| area.methods).map(|method| method.name).collect()
+}
+
 async fn at_level(stores: axum::extract::State<Stores>, request: Request, next: Next) -> Response {
     if stores.level() < LEVEL && request.extensions().get::<Identity>().is_some() {
         let detail = "some nodes run a program that knows no JMAP: update them all";

@@ -151,6 +151,12 @@ impl Person {
         format!("a{}", self.id.0.simple())
     }
 
+    /// All that the router knows, as it names them.
+    pub fn routes(&self) -> std::collections::BTreeSet<String> {
+        let told = format!("{:?}", self.router);
+        told.split('"').filter(|word| word.starts_with("/jmap/")).map(str::to_owned).collect()
+    }
+
     /// The answer as soon as it begins.
     pub async fn open(
         &self,

@@ -1,1 +1,278 @@
-//! Tests.
+use rand::{Rng, SeedableRng, rngs::StdRng};
+
+use super::{
+    css::{self, Manner},
+    tags::{Token, Tokens},
+    *,
+};
+
+fn letter(kind: &str, text: &str) -> Letter {
+    Letter::read(format!("Subject: Re: x\r\nContent-Type: {kind}\r\n\r\n{text}").into())
+}
+
+fn place() -> Place {
+    Place { account: "a1".into(), blob: "m1".into(), allows_remote: true }
+}
+
+fn shown(kind: &str, text: &str, look: Look) -> String {
+    let mut document = Document::new(look, false);
+    document.add(&letter(kind, text), &place());
+    document.finish()
+}
+
+fn body(kind: &str, text: &str) -> String {
+    shown(kind, text, Look::default()).split_once("<body>").unwrap().1.to_owned()
+}
+
+/// Nothing in it runs, and nothing is asked for.
+fn assert_harmless(html: &str, source: &str) {
+    let lower = html.to_ascii_lowercase();
+    let is_quiet = |css: &str| {
+        ["url(", "image-set(", "@import", "expression(", "\\7"]
+            .iter()
+            .all(|word| !css.to_lowercase().contains(word))
+    };
+    for tag in [
+        "<script",
+        "<svg",
+        "<math",
+        "<iframe",
+        "<object",
+        "<embed",
+        "<form",
+        "<input",
+        "<link",
+        "<meta",
+        "<base",
+        "<template",
+    ] {
+        assert!(!lower.contains(tag), "{source}\n{html}");
+    }
+    for token in Tokens::new(html, &lower) {
+        match token {
+            Token::Style(sheet) => assert!(is_quiet(sheet), "{source}\n{html}"),
+            Token::Start(_, attributes) => {
+                for (name, value) in attributes {
+                    let is_fine = match name {
+                        "href" => links::target(&value).is_some(),
+                        "style" => is_quiet(&value),
+                        _ => {
+                            !name.starts_with("on")
+                                && !["src", "srcset", "background", "name", "ping"].contains(&name)
+                        }
+                    };
+                    assert!(is_fine, "{name} in {source}\n{html}");
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+const HOSTILE: [&str; 30] = [
+    "<script>alert(1)</script>",
+    "<img src=x onerror=alert(1)>",
+    "<img src='https://t.example/a' srcset='https://t.example/b 2x'>",
+    "<img src='/jmap/picture/me/m1/0'><img src='//t.example/a'>",
+    "<img src='data:image/svg+xml;base64,PHN2Zz4='>",
+    "<svg><a><animate attributeName=href values='javascript:alert(1)'/><text>x</text></a></svg>",
+    "<svg><filter><feImage href='https://t.example/a'/></filter>",
+    "<math><mtext><table><mglyph><style><!--</style><img title='--&gt;&lt;img src=1 onerror=alert(1)&gt;'>",
+    "<noscript><p title='</noscript><img src=x onerror=alert(1)>'>",
+    "<template><img src=x onerror=alert(1)></template>",
+    "<a href='javascript:alert(1)'>x</a><a href=' jav&#x09;ascript:alert(1)'>x</a>",
+    "<a href='data:text/html,x'>x</a><a href='/api/v1/users' ping='https://t.example'>x</a>",
+    "<style>@import 'https://t.example/a;b'; @IMPORT url(/x); @im\\port '/y';</style>",
+    "<style>p{background:u\\72l(/jmap/session)}</style>",
+    "<style>p{background:ur/**/l(/jmap/session);color:expression(alert(1))}</style>",
+    "<style>p{background:image-set('/jmap/session' 1x),-webkit-image-set(\"/a\" 1x)}</style>",
+    "<style>@font-face{font-family:x;src:url(https://t.example/a)}</style>",
+    "<style></styl</style>e><script>alert(1)</script></style>",
+    "<p style='background:&#117;rl(https://t.example/a)'>",
+    "<table background='https://t.example/a'><tr><td background=/jmap/session>",
+    "<body onload=alert(1) bgcolor='red;background:url(/x)' background=https://t.example/a>",
+    "<form action=https://t.example><input name=password><button formaction=x>go</button></form>",
+    "<iframe src=https://t.example srcdoc='<script>alert(1)</script>'></iframe>",
+    "<object data=x></object><embed src=x>",
+    "<base href=https://t.example><meta http-equiv=refresh content='0;https://t.example'>",
+    "<link rel=preconnect href=https://t.example>",
+    "<video poster=https://t.example/a><source src=https://t.example/b></video>",
+    "<img name=body id=cookie>",
+    "<details open ontoggle=alert(1)>",
+    "<xmp><p title='</xmp><img src=x onerror=alert(1)>'>",
+];
+
+#[test]
+fn hostile_html_runs_nothing_and_asks_for_nothing() {
+    for source in HOSTILE {
+        assert_harmless(&body("text/html", source), source);
+        assert_harmless(&body("text/plain", source), source);
+        assert_harmless(&quoted(&letter("text/html", source), &place()), source);
+    }
+}
+
+#[test]
+fn mutated_html_stays_harmless() {
+    let mut random = StdRng::seed_from_u64(31);
+    let signs = [
+        "<", ">", "\"", "'", "&", "\\", "(", ")", "/*", "é", "=", "</", "@", ";", "<td>", "<p>",
+        "</div>", "<b>", "\0",
+    ];
+    for _ in 0..600 {
+        let mut source = String::new();
+        for _ in 0..4 {
+            let piece = HOSTILE[random.random_range(..HOSTILE.len())];
+            let at = random.random_range(..piece.len());
+            let skipped = piece.len().min(at + random.random_range(..4_usize));
+            source.extend([
+                &piece[..at],
+                signs[random.random_range(..signs.len())],
+                &piece[skipped..],
+            ]);
+        }
+        assert_harmless(&body("text/html", &source), &source);
+        crate::fuzz_message(&letter("text/html", &source).bytes);
+    }
+}
+
+#[test]
+fn html_that_is_made_to_cost_much_is_shown_within_bounds() {
+    let bold = |count: usize| (0..count).map(|n| format!("<b title={n}>")).collect::<String>();
+    for source in [
+        "<div>".repeat(30_000),
+        "<table><td>".repeat(10_000),
+        format!("<p>{}{}", bold(3000), "<div>x</div>".repeat(5000)),
+        format!("<p><b title={}>{}", "x".repeat(100_000), "<div>x</div>".repeat(5000)),
+        format!("<p {}>", (0..30_000).map(|n| format!("a{n} ")).collect::<String>()),
+        "<svg>".repeat(30_000),
+    ] {
+        let html = body("text/html", &source);
+        assert!(html.len() < 5_000_000, "{} bytes of {}", html.len(), &source[..40]);
+        assert!(!html.contains(&"<div>".repeat(210)));
+    }
+    let long = format!("<p>{}</p><p>the end</p>", "word ".repeat(101_000));
+    let (first, whole) = (Look::default(), Look { whole: true, ..Look::default() });
+    for (look, is_cut) in [(first, true), (whole, false)] {
+        let html = shown("text/html", &long, look);
+        assert_eq!((html.contains(" data-cut>"), html.contains("the end")), (is_cut, !is_cut));
+    }
+}
+
+#[test]
+fn a_newsletter_keeps_its_looks() {
+    let html = body(
+        "text/html",
+        "<html><head><title>no text</title><style><!-- .sm\\:wide > td{color:rgb(1,2,3)} @media (max-width:600px){#a{width:100%}} --></style></head>\
+         <body bgcolor=#112233 text=white><!--[if mso]><table><![endif]--><center><table width=600 cellpadding=0><tr><td bgcolor=red>one<td>\
+         <font face='A &amp; B'>two &euro; 1 < 2</table><ul><li>a<li>b</ul><a href='https://a.example/?x=1&amp;y=2&copy=3'>go</a>",
+    );
+    for part in [
+        "<div style=\"background-color:#112233;color:white;\">",
+        ".sm\\:wide > td{color:rgb(1,2,3)} @media (max-width:600px){#a{width:100%}}",
+        "<table width=\"600\" cellpadding=\"0\"><tbody><tr><td bgcolor=\"red\">one</td><td><font face=\"A &amp; B\">two € 1 &lt; 2</font></td>",
+        "<ul><li>a</li><li>b</li></ul>",
+        "href=\"https://a.example/?x=1&amp;y=2&amp;copy=3\" target=\"_blank\" rel=\"noopener noreferrer\"",
+    ] {
+        assert!(html.contains(part), "{part}\n{html}");
+    }
+    assert!(!html.contains("no text"));
+}
+
+#[test]
+fn links_that_say_something_else_are_marked() {
+    for (href, text, host) in [
+        ("https://evil.example/x", "https://www.<b>bank</b>.example/", Some("evil.example")),
+        ("https://bank.example@evil.example/", "bank.example", Some("evil.example")),
+        ("https://b\u{430}nk.example/", "Your bank", Some("xn--bnk-6cd.example")),
+        ("https://news.bank.example/", "www.bank.example", None),
+        ("https://bücher.example/", "bücher.example", None),
+        ("https://files.example/", "report.pdf", None),
+        ("https://shop.example/", "Version 1.2", None),
+    ] {
+        let html = body(
+            "text/html; charset=utf-8",
+            &format!("<a data-real-host=x href='{href}'>{text}</a>"),
+        );
+        let marked =
+            html.split_once("data-real-host=\"").map(|(_, rest)| rest.split('"').next().unwrap());
+        assert_eq!(marked, host, "{html}");
+    }
+}
+
+#[test]
+fn history_is_folded_unless_it_is_all_or_is_answered() {
+    let cite = |text: &str| format!("<blockquote type=cite>{text}</blockquote>");
+    for (kind, text, folded) in [
+        ("text/plain", "Yes.\r\n\r\n> old\r\n>> older".to_owned(), true),
+        ("text/plain", "> one\r\nyes\r\n> two\r\nno".to_owned(), false),
+        ("text/html", format!("Yes.{}", cite("old")), true),
+        ("text/html", cite("old"), false),
+        ("text/html", format!("Yes.<div class=gmail_quote>{}</div>", cite("old")), true),
+        (
+            "text/html",
+            "<div><p>Yes.</p><div id=divRplyFwdMsg>From: x</div><p>old</p></div>".to_owned(),
+            true,
+        ),
+    ] {
+        let html = body(kind, &text);
+        let within =
+            html.split_once("<details").and_then(|(_, rest)| rest.split_once("</details>"));
+        assert_eq!(
+            within.is_some_and(|(within, _)| within.contains("old") && !within.contains("Yes")),
+            folded,
+            "{html}"
+        );
+        assert_eq!(within.is_some(), folded);
+        assert!(!shown(kind, &text, Look { print: true, ..Look::default() }).contains("<details"));
+    }
+}
+
+#[test]
+fn plain_text_has_links_and_directions() {
+    let html = body(
+        "text/plain; format=flowed",
+        "See (https://a.example/x?a&b), one \r\nline.\r\n\r\nanna@example.test <b>",
+    );
+    for part in [
+        "<div dir=\"auto\">See (<a href=\"https://a.example/x?a&amp;b\"",
+        "</a>), one line.</div><div dir=\"auto\"><br></div>",
+        "href=\"mailto:anna@example.test\"",
+        "&lt;b&gt;",
+    ] {
+        assert!(html.contains(part), "{part}\n{html}");
+    }
+}
+
+#[test]
+fn only_what_has_no_colours_or_dark_ones_of_its_own_turns_dark() {
+    let own = "<style>@media (prefers-color-scheme: dark){p{color:#eee}}</style><p>x";
+    for (kind, text, dark, sheet) in [
+        ("text/plain", "x", 0, "light"),
+        ("text/plain", "x", 1, "dark"),
+        ("text/html", "<b>x</b>", 1, "dark"),
+        ("text/html", "<p style='color:#111'>x", 1, "light"),
+        ("text/html", "<p style='color:#111'>x", 2, "dark"),
+        ("text/html", own, 1, "dark"),
+    ] {
+        let html = shown(kind, text, Look { dark, ..Look::default() });
+        assert!(html.contains(&format!("data-sheet=\"{sheet}\"><head>")), "{text} {dark}");
+        assert!(dark < 2 || !html.contains("#111"));
+    }
+    let rule = |is_dark| {
+        css::cleaned(
+            "@media (prefers-color-scheme: dark){}",
+            Manner { is_dark, ..Manner::default() },
+            &mut |_| None,
+        )
+    };
+    assert_eq!([rule(true), rule(false)], ["@media (min-width:0){}", "@media (max-width:0){}"]);
+}
+
+#[test]
+fn what_is_quoted_stays_in_its_place() {
+    let source = "<style>body{color:red}</style><p class=a id=b style='position:fixed;color:blue'>x<img src=https://t.example/a>";
+    assert_eq!(
+        quoted(&letter("text/html", source), &place()),
+        "<div><p style=\";color:blue\">x<img data-src=\"https://t.example/a\"></p></div>"
+    );
+}
