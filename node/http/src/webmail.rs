@@ -6,14 +6,17 @@ use axum::{
     Router,
     body::Body,
     extract::{Request, State},
-    http::{HeaderName, HeaderValue, StatusCode, header},
+    http::{Extensions, HeaderMap, HeaderName, HeaderValue, StatusCode, Version, header},
     middleware::{Next, from_fn, from_fn_with_state},
     response::{IntoResponse, Response},
 };
 use futures_util::StreamExt;
 use posthouse_auth::{Identity, Origin, Service};
 use posthouse_directory::key;
-use tower_http::{compression::CompressionLayer, timeout::RequestBodyTimeoutLayer};
+use tower_http::{
+    compression::{CompressionLayer, DefaultPredicate, Predicate},
+    timeout::RequestBodyTimeoutLayer,
+};
 
 use crate::{Context, Peer, access, headers, programs};
 
@@ -28,9 +31,14 @@ pub fn with_jmap(pages: Router, jmap: Router, context: Arc<Context>) -> Router {
     let jmap = jmap
         .layer(from_fn_with_state(context, identify))
         .layer(RequestBodyTimeoutLayer::new(programs::BODY_SILENCE))
-        .layer(CompressionLayer::new())
+        .layer(CompressionLayer::new().compress_when(DefaultPredicate::new().and(is_no_file)))
         .layer(from_fn(headers::add));
     pages.merge(jmap)
+}
+
+/// Most files are packed already, and some programs save a download as it comes.
+fn is_no_file(_: StatusCode, _: Version, headers: &HeaderMap, _: &Extensions) -> bool {
+    !headers.contains_key(header::CONTENT_DISPOSITION)
 }
 
 async fn identify(

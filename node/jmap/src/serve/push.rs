@@ -97,7 +97,8 @@ pub(super) async fn answer(
         listener.told.clear();
         listener.note_all();
     }
-    let first = futures_util::stream::iter([": listening\n\n".to_owned()]);
+    // no blank line behind a comment: some programs take that for an event without data
+    let first = futures_util::stream::iter([": listening\n".to_owned()]);
     let news = futures_util::stream::unfold(listener, |mut listener| async {
         Some((listener.next().await?, listener))
     });
@@ -141,7 +142,7 @@ impl Listener {
             Some(ping) => {
                 format!("event: ping\ndata: {}\n\n", json!({ "interval": ping.as_secs() }))
             }
-            None => ":\n\n".to_owned(),
+            None => ":\n".to_owned(),
         }
     }
 

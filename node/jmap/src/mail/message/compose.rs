@@ -228,7 +228,13 @@ impl Reader<'_> {
             (Some(id), None, None) if !has_parts && charset.is_none() => {
                 Content::Text(self.value(&id)?)
             }
-            (None, Some(id), None) if !has_parts => Content::Blob(id),
+            // a part as it was told has the number that it had in the other message
+            (number, Some(id), None)
+                if !has_parts
+                    && number.as_ref().is_none_or(|number| self.values[number].is_null()) =>
+            {
+                Content::Blob(id)
+            }
             _ => {
                 return Err(invalid(
                     "a part has one of partId (without charset), blobId and subParts",
