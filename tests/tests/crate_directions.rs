@@ -22,6 +22,7 @@ const RUNGS: &[&[&str]] = &[
         "posthouse-dav",
         "posthouse-jmap",
     ],
+    &["posthouse-planner"],
     &["posthouse-auth", "posthouse-filter", "posthouse-groupware"],
     &["posthouse-store", "posthouse-sources", "posthouse-netlogon"],
     &["posthouse-directory"],

@@ -8,4 +8,4 @@ pub mod codec;
 pub mod fuzz;
 mod serve;
 
-pub use serve::{Context, MayWrite, Shared, router};
+pub use serve::{Context, Shared, router};

@@ -23,6 +23,7 @@ static ZONES: LazyLock<Zones> =
 /// Takes any bytes as an object of a calendar, and does everything with it. What is not changed stays as it was; all dates lie
 /// where the facts say; a message that is sent can be read, and changes nothing when it comes twice.
 pub fn calendar(data: &[u8]) {
+    crate::js::fuzz(data, &ZONES);
     let Ok(calendar) = Calendar::parse(data) else { return };
     assert_eq!(calendar.to_bytes(), data, "it was changed");
     let zones = &*ZONES;
@@ -98,6 +99,7 @@ fn meeting(calendar: &Calendar<'_>, zones: &Zones) {
 
 /// Takes any bytes as a file of contacts. Each of them can be stored alone, and then reads as itself.
 pub fn contacts(data: &[u8]) {
+    crate::js::fuzz(data, &ZONES);
     let Ok(found) = cards(data) else { return };
     for mut card in found {
         card.ensure_uid("new");

@@ -10,6 +10,7 @@
 //! | what programs look for | [`widest`] for the store, then [`matches()`]; [`card_matches`] |
 //! | free and busy, rooms | [`busy`], [`booking`] |
 //! | invitations | [`itip`]: what follows from a change, and from a message; [`message`] makes the mail |
+//! | events, tasks, notes and cards as JSON | [`js`] |
 //! | other people's eyes | [`sharing`] |
 //! | whole files, and which of two versions is newer | [`files`], [`revised()`] |
 #![forbid(unsafe_code)]
@@ -25,6 +26,7 @@ pub mod filter;
 #[doc(hidden)]
 pub mod fuzz;
 pub mod itip;
+pub mod js;
 mod lines;
 mod matching;
 pub mod message;

@@ -184,6 +184,28 @@ impl<'c> Series<'c> {
         self.places(self.clock.local(moment, self.zones))
     }
 
+    /// The date that RECURRENCE-ID names by a moment, if it takes place.
+    pub(crate) fn date(&self, moment: i64) -> Option<Date<'c>> {
+        let id = self.clock.local(moment, self.zones);
+        match self.exceptions.iter().find(|exception| exception.date.id == moment) {
+            _ if self.is_excluded(id) => None,
+            Some(exception) => Some(exception.date),
+            None => self.places(id).then(|| self.regular_date(id, &self.futures())).flatten(),
+        }
+    }
+
+    /// The moment of the date that a time of EXDATE or RDATE names.
+    pub(crate) fn moment_of(&self, when: &When) -> i64 {
+        self.clock.moment(self.told(when), self.zones)
+    }
+
+    /// Exceptions that all later dates follow.
+    fn futures(&self) -> Vec<(i64, (i64, Length), Component<'c>)> {
+        (self.exceptions.iter())
+            .filter_map(|exception| Some((exception.id, exception.future?, exception.date.item)))
+            .collect()
+    }
+
     /// Whether the rules, or a line of its own, place a date at this time of the series' clock.
     fn places(&self, id: i64) -> bool {
         let Some(start) = self.start else { return false };
@@ -370,9 +392,7 @@ impl<'c> Series<'c> {
 
     /// Dates that no exception replaces, within a span or not far from it.
     fn regular<'s>(&'s self, span: Span) -> impl Iterator<Item = Date<'c>> + use<'s, 'c> {
-        let futures: Vec<_> = (self.exceptions.iter())
-            .filter_map(|exception| Some((exception.id, exception.future?, exception.date.item)))
-            .collect();
+        let futures = self.futures();
         let moved = futures.iter().map(|(_, (by, _), _)| *by);
         let (early, late) = moved.fold((0, 0), |(early, late), by| (by.min(early), by.max(late)));
         let lengths = futures.iter().map(|(_, (_, length), _)| length.most());

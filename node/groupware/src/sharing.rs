@@ -5,6 +5,7 @@ use ical::tree::cst::{IcalCst, IcalItem};
 use crate::{
     calendar::Calendar,
     lines::{Component, Edit, Property, escaped},
+    people::guest,
     series::Series,
     when::Reader,
     zones::Zones,
@@ -66,6 +67,18 @@ pub fn only_times(calendar: &Calendar<'_>, word: &str, uid: &str) -> Vec<u8> {
         part.put("UID", &escaped(uid));
     }
     tree.to_bytes()
+}
+
+/// The same object, in which what somebody with these addresses has declined takes no time.
+pub fn free_if_declined<'c>(calendar: &Calendar<'c>, addresses: &[String]) -> Calendar<'c> {
+    let mut calendar = calendar.editable();
+    for part in parts(&mut calendar.tree) {
+        if guest(Component(part), addresses).is_some_and(|line| line.has("PARTSTAT", "DECLINED")) {
+            part.put("TRANSP", "TRANSPARENT");
+            part.drop("X-MICROSOFT-CDO-BUSYSTATUS");
+        }
+    }
+    calendar
 }
 
 fn times<'c>(calendar: &Calendar<'c>, word: &str) -> IcalCst<'c> {

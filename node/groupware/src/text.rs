@@ -37,7 +37,7 @@ impl<'f> Needle<'f> {
 
 /// A text without the difference between small and capital letters, and between letters with an accent and such that are put together
 /// from two. That of ASCII alone (`i;ascii-casemap`) is contained in it: nobody who looks for "müller" wants to miss "MÜLLER".
-fn folded(text: &str) -> String {
+pub(crate) fn folded(text: &str) -> String {
     match text.is_ascii() {
         true => text.to_ascii_lowercase(),
         // "ß" has no capital of its own, and "İ" would become two letters if it was taken apart later

@@ -115,13 +115,13 @@ fn rename(line: &mut IcalLine<'_>, name: &str) {
 }
 
 /// TYPE of a line as a list in capitals.
-fn kinds(line: &IcalLine<'_>) -> Vec<String> {
+pub(crate) fn kinds(line: &IcalLine<'_>) -> Vec<String> {
     let kinds = Property(line).parameters("TYPE").unwrap_or_default();
     let kinds = kinds.iter().flat_map(|kind| kind.split(','));
     kinds.map(|kind| kind.trim().to_ascii_uppercase()).filter(|kind| !kind.is_empty()).collect()
 }
 
-fn set_kinds(line: &mut IcalLine<'_>, kinds: &[String]) {
+pub(crate) fn set_kinds(line: &mut IcalLine<'_>, kinds: &[String]) {
     line.params.retain(|node| !node.name.get().eq_ignore_ascii_case("TYPE"));
     for kind in kinds {
         let mut other = IcalLine::text("", "");
@@ -167,7 +167,7 @@ fn modernise(line: &mut IcalLine<'_>) {
     set(line, text.chars().filter(|letter| !letter.is_control()).collect());
 }
 
-fn to_four(line: &mut IcalLine<'_>) {
+pub(crate) fn to_four(line: &mut IcalLine<'_>) {
     let is = |line: &IcalLine<'_>, name: &str| Property(line).is(name);
     let mut kinds = kinds(line);
     if let Some((_, kind, usual)) = FILES.iter().find(|(name, ..)| is(line, name)) {
@@ -211,7 +211,7 @@ fn to_four(line: &mut IcalLine<'_>) {
     }
 }
 
-fn to_three(line: &mut IcalLine<'_>) {
+pub(crate) fn to_three(line: &mut IcalLine<'_>) {
     let is = |line: &IcalLine<'_>, name: &str| Property(line).is(name);
     let mut kinds = kinds(line);
     let value = Property(line).value().trim().to_owned();

@@ -91,6 +91,11 @@ impl Zone {
         database_name(&self.name).unwrap_or(&self.name).to_owned()
     }
 
+    /// Whether [`Self::title`] is a name of the IANA database.
+    pub(crate) fn is_of_database(&self) -> bool {
+        database_name(&self.name).is_some()
+    }
+
     /// Changes before and after a time of its clock.
     fn around(&self, local: i64) -> (Option<Shift>, Option<Shift>) {
         let next = self.shifts.partition_point(|shift| shift.at + shift.before <= local);
@@ -164,6 +169,11 @@ impl Zones {
     /// The zone that counts where an object names none.
     pub fn home(&self) -> &Zone {
         &self.home
+    }
+
+    /// Its name in the IANA database, if it has one.
+    pub fn home_name(&self) -> Option<String> {
+        self.home.is_of_database().then(|| self.home.title())
     }
 
     /// A zone by its name alone.

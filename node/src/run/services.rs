@@ -347,24 +347,26 @@ impl Starter {
         let backups = Backups::new(parts.clone(), node.layout.clone(), node.config);
         let backups = posthouse_http::Backups::new(Arc::new(backups));
         let writer = smtp.clone();
-        let dav = posthouse_dav::Context {
+        let planner = Arc::new(posthouse_planner::Planner {
             may_write: Box::new(move |account, to| {
                 let writer = writer.clone();
                 Box::pin(async move { writer.may_write(&account, &to).await })
             }),
-            shared: posthouse_dav::Shared::default(),
+            memory: posthouse_planner::Memory::default(),
             directory: directory.clone(),
             stores: stores.clone(),
             env: env.clone(),
             host: host.clone(),
             zones: zones(),
-        };
+        });
+        let shared = posthouse_dav::Shared::default();
+        let dav = posthouse_dav::Context { planner: planner.clone(), shared };
         let jmap = posthouse_jmap::Context {
             directory: directory.clone(),
             stores: stores.clone(),
             env: env.clone(),
             host: host.clone(),
-            zones: zones(),
+            planner,
             post: smtp.clone(),
             shared: posthouse_jmap::Shared::default(),
             web,

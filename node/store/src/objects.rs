@@ -153,6 +153,11 @@ pub enum Which {
         /// End; does not belong to it.
         to: i64,
     },
+    /// Level 11. Those with these ids; [`Which::MAX`] at most. What is not in the folder is left out.
+    Ids(Vec<ObjectId>),
+    /// Level 11. What is left of those that were removed, or moved away, after a modseq: their rows alone. One that was moved has left
+    /// a row with another id and the same `born`.
+    Gone(ModSeq),
 }
 
 /// Last part of the path by which an heir has a calendar or an address book of somebody who left.

@@ -4,7 +4,7 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
-use posthouse_directory::{Access, Actor};
+use posthouse_directory::Access;
 use posthouse_store::{ObjectChange, Property, Request};
 
 use super::{
@@ -179,22 +179,6 @@ impl Context {
         let (folder, properties) = (place.folder.id, properties.collect());
         let change = ObjectChange::Describe { folder, properties };
         self.ask(Request::ChangeObjects { mailbox: place.mailbox(), change }).await?;
-        Ok(())
-    }
-
-    /// DELETE of a whole folder. Of somebody else's it only goes from the viewer's own home.
-    pub(super) async fn discard(&self, call: &Call, place: &Place) -> Result<(), Fault> {
-        let (owner, folder) = (place.owner, place.folder.id);
-        if place.access.is_some() {
-            return self.unmount(&call.viewer, place).await;
-        }
-        let change = ObjectChange::Discard { folder };
-        self.ask(Request::ChangeObjects { mailbox: place.mailbox(), change }).await?;
-        let changes = self.directory.unshare(owner, folder.0);
-        if !changes.is_empty() {
-            let actor = Actor::Account(call.viewer.account.id);
-            self.directory.change(actor, posthouse_directory::Change::All(changes)).await?;
-        }
         Ok(())
     }
 }

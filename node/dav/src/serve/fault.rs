@@ -6,11 +6,12 @@ use axum::{
 };
 use posthouse_directory::ChangeError;
 use posthouse_groupware::{Invalid, itip};
+use posthouse_planner::Fault as Why;
 use posthouse_store::{Refusal, StoreError};
 
 use crate::codec::{
     Condition, Refused,
-    name::{CALDAV, CARDDAV, dav},
+    name::{CALDAV, CARDDAV, cal, dav},
 };
 
 /// What a client hears.
@@ -61,6 +62,27 @@ impl From<itip::Refused> for Fault {
             return Self::Because(condition, refused.to_string());
         }
         Self::Because((CALDAV, refused.condition()).into(), refused.to_string())
+    }
+}
+
+/// What is about an address gets it from [`super::place::Addressed::refusal`].
+impl From<Why> for Fault {
+    fn from(why: Why) -> Self {
+        match why {
+            Why::Refused(refusal) => refusal.into(),
+            Why::Invalid(invalid) => invalid.into(),
+            Why::Meeting(refused) => refused.into(),
+            Why::OtherKind => Condition::Named(cal::SUPPORTED_CALENDAR_COMPONENT).into(),
+            Why::Private(_) | Why::NoDeputy | Why::MayNotWrite(_) => Self::Status(403),
+            Why::OtherOrganizer => {
+                Self::Because((CALDAV, "organizer-allowed").into(), Why::ONLY_OWNER.to_owned())
+            }
+            Why::Taken(why) => {
+                Self::Because((CALDAV, "valid-calendar-object-resource").into(), why)
+            }
+            Why::TooMuch => Self::TooMuch,
+            Why::Later(why) => Self::Later(why),
+        }
     }
 }
 

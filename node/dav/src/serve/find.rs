@@ -15,49 +15,22 @@ use super::{
     properties::Resource,
     report::{Telling, within_limit},
     viewer::Viewer,
-    work::are_light,
 };
 use crate::codec::{Depth, Home, Multistatus, Path, Propfind, Shelf, Wanted, name::dav};
 
 impl Context {
-    /// Goes through objects of a folder that the viewer knows of, portion by portion, with their bytes if `content`.
+    /// Goes through objects of a folder that the viewer knows of, portion by portion, with their bytes if they are asked for.
     pub(super) async fn objects<S: Send + 'static>(
         self: &Arc<Self>,
         place: &Place,
-        (which, content): (Which, bool),
-        mut state: S,
+        which: (Which, bool),
+        state: S,
         each: impl Fn(&Self, &mut S, Object) -> Result<(), Fault> + Clone + Send + 'static,
     ) -> Result<S, Fault> {
-        let mut after = Some(String::new());
-        while let Some(from) = after {
-            let objects;
-            (objects, after) = self.portion(place, (which.clone(), content), from).await?;
-            let each = each.clone();
-            let is_light = are_light(&objects);
-            let all = move |context: &Self| {
-                objects.into_iter().try_for_each(|object| each(context, &mut state, object))?;
-                Ok(state)
-            };
-            state = self.work(is_light, all).await?;
-        }
-        Ok(state)
-    }
-
-    /// Some of them, and the name after which there are more.
-    pub(super) async fn portion(
-        &self,
-        place: &Place,
-        (which, content): (Which, bool),
-        after: String,
-    ) -> Result<(Vec<Object>, Option<String>), Fault> {
-        let (mailbox, folder) = (place.mailbox(), place.folder.id);
-        let request = Request::Objects { mailbox, folder, which, after, content };
-        let Answer::Objects { mut objects, more } = self.ask(request).await? else {
-            return Err(Fault::Later("another answer than was asked for".to_owned()));
-        };
-        let last = objects.last().filter(|_| more).map(|last| last.row.name.clone());
-        objects.retain(|object| place.shows(object));
-        Ok((objects, last))
+        let context = self.clone();
+        self.planner
+            .objects(place, which, state, move |_, state, object| each(&context, state, object))
+            .await
     }
 
     /// The names that the store has for what the viewer knows by these.
@@ -133,7 +106,7 @@ impl Context {
             }
             Path::Invitation(..) => return Err(Fault::Status(404)),
             Path::Collection(home, slug) if is_company(*home, slug) => {
-                let book = self.company(&viewer).await?;
+                let book = self.company(&viewer.account).await?;
                 tell(&path, &Resource::Company(&book.token));
                 if deep {
                     let home = *home;
@@ -190,7 +163,7 @@ impl Context {
                 tell(&Path::Outbox(home.owner), &Resource::Outbox);
             }
             Shelf::Cards => {
-                let book = self.company(viewer).await?;
+                let book = self.company(&viewer.account).await?;
                 let path = Path::Collection(home, company::SLUG.to_owned());
                 tell(&path, &Resource::Company(&book.token));
             }
@@ -200,7 +173,7 @@ impl Context {
 
     pub(super) fn company_card(&self, viewer: &Viewer, name: &str) -> Result<CompanyCard, Fault> {
         let id = name.strip_suffix(".vcf").and_then(|id| id.parse().ok());
-        let found = id.and_then(|id| self.colleague(viewer, AccountId(id)));
+        let found = id.and_then(|id| self.colleague(&viewer.account, AccountId(id)));
         found.filter(|card| card.name == name).ok_or(Fault::Status(404))
     }
 }

@@ -14,12 +14,11 @@ mod place;
 mod properties;
 mod published;
 mod report;
-mod rooms;
 mod schedule;
 mod viewer;
 mod work;
 
-use std::{sync::Arc, time::Duration};
+use std::{ops::Deref, sync::Arc, time::Duration};
 
 use axum::{
     Router,
@@ -29,12 +28,9 @@ use axum::{
     response::{IntoResponse, Response},
     routing::any,
 };
-use futures_util::future::BoxFuture;
 use posthouse_auth::Identity;
-use posthouse_cluster::Environment;
-use posthouse_directory::{Account, Directory};
-use posthouse_groupware::Zones;
-use posthouse_store::{Request as Ask, Stores};
+use posthouse_planner::Planner;
+use posthouse_store::Request as Ask;
 
 use crate::codec::{Headers, MAX_BODY, Path};
 use fault::Fault;
@@ -50,35 +46,26 @@ const METHODS: &str = "OPTIONS, GET, HEAD, PUT, DELETE, POST, COPY, MOVE, PROPFI
 
 /// What is needed of the rest of the node.
 pub struct Context {
-    /// Who is in the domain, and what is shared with whom.
-    pub directory: Directory,
-    /// Where calendars and address books are.
-    pub stores: Stores,
-    /// Clock and randomness.
-    pub env: Environment,
-    /// What this host calls itself.
-    pub host: String,
-    /// Time zones, with the one that counts where a calendar names none.
-    pub zones: Zones,
-    /// Whether somebody may write to so many people outside.
-    pub may_write: MayWrite,
+    /// Calendars and address books, and with them the directory and the stores.
+    pub planner: Arc<Planner>,
     /// What all requests have in common.
     pub shared: Shared,
 }
 
-/// What is remembered from one request to the next, and the threads that they take turns at.
+impl Deref for Context {
+    type Target = Arc<Planner>;
+
+    fn deref(&self) -> &Arc<Planner> {
+        &self.planner
+    }
+}
+
+/// What is remembered from one request to the next.
 #[derive(Default)]
 pub struct Shared {
     seen: mounts::Seen,
-    times: busy::Times,
-    books: company::Books,
-    turns: work::Turns,
     downloads: published::Downloads,
 }
-
-/// Whether somebody may write to these addresses with an invitation; the error says why not.
-pub type MayWrite =
-    Box<dyn Fn(Arc<Account>, Vec<String>) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 
 /// A request, taken apart.
 struct Call {

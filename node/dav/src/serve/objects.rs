@@ -8,74 +8,41 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_directory::Access;
-use posthouse_groupware::{Calendar, Card, Zones, address, facts, files, itip, sharing};
+use posthouse_groupware::{Calendar, files, sharing};
+use posthouse_planner::{Fault as Why, Keeping, Kept, Planned, TRIES, Telling, are_light};
 use posthouse_store::{
-    BodyHash, Facts, Message, Object, ObjectChange, Only, Outgoing, Property, Refusal, Request,
-    Response as Answer, Which,
+    Facts, Object, ObjectChange, Only, Property, Refusal, Request, Response as Answer, Which,
 };
 
 use super::{
     Call, Context,
     fault::Fault,
     find::is_company,
-    place::Place,
+    place::{Addressed, Place},
     properties::{content_type, schedule_tag, schedule_tag_of, seconds, tag, tag_of},
-    viewer::Viewer,
-    work::{are_light, is_light},
 };
 use crate::codec::{
     Condition, Path, Shelf, http_date,
-    name::{CALDAV, CARDDAV, cal, card},
+    name::{CALDAV, CARDDAV, cal},
 };
 
 const SCHEDULE_TAG: HeaderName = HeaderName::from_static("schedule-tag");
-/// How often a change is tried anew that somebody else came before.
-const TRIES: usize = 5;
 
-/// What is to be stored, and what follows from it.
-struct Planned {
-    text: Bytes,
-    /// It is another text than was sent: the client must not be told its tag (RFC 4791 §5.3.4).
-    is_changed: bool,
-    facts: Facts,
-    quiet: bool,
-    mail: Vec<Outgoing>,
-}
-
-/// What became of it.
-struct Kept {
-    /// `None`: another text was stored than was sent.
-    tag: Option<String>,
-    schedule: String,
-    is_new: bool,
-}
-
-impl Kept {
-    fn answer(self) -> Response {
-        let status = if self.is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT };
-        let mut response = status.into_response();
-        let tags = [(header::ETAG, self.tag), (SCHEDULE_TAG, Some(self.schedule))];
-        for (name, tag) in tags {
-            if let Some(Ok(tag)) = tag.map(|tag| tag.parse()) {
-                response.headers_mut().insert(name, tag);
-            }
+/// The client is not told the tag of another text than it has sent (RFC 4791 §5.3.4).
+fn answer(place: &Place, kept: Kept) -> Response {
+    let status = if kept.is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT };
+    let mut response = status.into_response();
+    let tag = kept.body.map(|body| tag_of(place, body));
+    let schedule = Some(schedule_tag_of(kept.id, kept.schedule));
+    for (name, tag) in [(header::ETAG, tag), (SCHEDULE_TAG, schedule)] {
+        if let Some(Ok(tag)) = tag.map(|tag| tag.parse()) {
+            response.headers_mut().insert(name, tag);
         }
-        response
     }
+    response
 }
 
 impl Context {
-    /// The zones for a calendar: its own one counts where an event names none.
-    pub(super) fn zones_of(&self, place: &Place) -> Zones {
-        let property = |name: &str| {
-            let xml = place.folder.property(&format!("{{{CALDAV}}}{name}"))?;
-            let element = crate::codec::Element::read(xml.as_bytes()).ok()?;
-            Some(element.text().into_owned())
-        };
-        let named = property("calendar-timezone-id").or_else(|| property("calendar-timezone"));
-        named.and_then(|zone| self.zones.at(&zone)).unwrap_or_else(|| self.zones.clone())
-    }
-
     pub(super) async fn get(self: &Arc<Self>, call: Call) -> Result<Response, Fault> {
         let Call { viewer, path, headers, .. } = call;
         match &path {
@@ -133,10 +100,6 @@ impl Context {
         self.work(false, join).await
     }
 
-    pub(super) fn now(&self) -> i64 {
-        i64::try_from(self.env.clock.now().0 / 1000).unwrap_or(0)
-    }
-
     pub(super) async fn put(self: &Arc<Self>, call: Call) -> Result<Response, Fault> {
         let Path::Object(home, slug, name) = &call.path else { return Err(Fault::Status(405)) };
         if is_company(*home, slug) {
@@ -154,178 +117,16 @@ impl Context {
             let tags = before.as_ref().map(|object| (tag(&place, object), schedule_tag(object)));
             let (tag, schedule) = tags.as_ref().map(|(a, b)| (a.as_str(), b.as_str())).unzip();
             call.headers.only.check(tag, schedule, false).map_err(Fault::Status)?;
-            let mut only = before.as_ref().map_or(Only::New, |object| Only::Body(object.body));
-            let before = match before {
-                None if place.access.is_none() => self.twin_of(&place, &call.body).await?,
-                before => before,
-            };
-            let is_light = is_light(&call.body) && are_light(&before);
-            let (viewer, at, text) = (call.viewer.clone(), place.clone(), call.body.clone());
-            let plan = move |context: &Self| match at.shelf() {
-                Shelf::Cards => context.plan_card(&text),
-                Shelf::Calendars => context.plan_event(&viewer, &at, before.as_ref(), text),
-            };
-            let planned = self.work(is_light, plan).await?;
-            place.may_send(&planned.mail)?;
-            if is_of_room {
-                self.check_booking(&place, (name, &planned.text, &planned.facts)).await?;
-                only = Only::Folder(place.folder.modseq);
-            }
-            self.check_letters(&call.viewer, &planned.mail).await?;
-            match self.store(&place, name, planned, only).await {
+            let keeping =
+                Keeping { name: name.clone(), before, text: call.body.clone(), tells: true };
+            match self.keep(&call.viewer.account, &place, keeping).await {
                 // somebody else was faster: what follows from the change is another thing now
-                Err(Fault::Status(412)) => {}
-                Err(fault) => return Err(fault),
-                Ok(kept) => return Ok(kept.answer()),
+                Err(Why::Refused(Refusal::Changed)) => {}
+                Err(why) => return Err(place.refusal(why)),
+                Ok(kept) => return Ok(answer(&place, kept)),
             }
         }
-        Err(Fault::Later("others change the same object all the time".to_owned()))
-    }
-
-    async fn store(
-        &self,
-        place: &Place,
-        name: &str,
-        planned: Planned,
-        only: Only,
-    ) -> Result<Kept, Fault> {
-        let Planned { text, is_changed, facts, quiet, mail } = planned;
-        let tag = (!is_changed).then(|| tag_of(place, BodyHash(*blake3::hash(&text).as_bytes())));
-        let change = ObjectChange::Put {
-            folder: place.folder.id,
-            name: name.to_owned(),
-            object: Message(text),
-            facts,
-            quiet,
-            by: None,
-            only,
-            mail,
-        };
-        let request = Request::ChangeObjects { mailbox: place.mailbox(), change };
-        match self.stores.request(request).await? {
-            Answer::Stored { id, schedule, is_new, .. } => {
-                Ok(Kept { tag, schedule: schedule_tag_of(id, schedule), is_new })
-            }
-            Answer::Refused(Refusal::SameIdent(other)) => {
-                let conflict = match place.shelf() {
-                    Shelf::Calendars => cal::NO_UID_CONFLICT,
-                    Shelf::Cards => card::NO_UID_CONFLICT,
-                };
-                Err(Condition::At(conflict, vec![place.object(&other)]).into())
-            }
-            Answer::Refused(refusal) => Err(refusal.into()),
-            other => Err(Fault::Later(format!("{other:?}"))),
-        }
-    }
-
-    fn plan_card(&self, text: &[u8]) -> Result<Planned, Fault> {
-        let mut card = Card::parse(text)?;
-        let uid = posthouse_directory::fresh_id().to_string();
-        let is_changed = card.ensure_uid(&uid);
-        let (facts, text) = (card.facts()?, card.to_bytes().into());
-        Ok(Planned { text, is_changed, facts, quiet: false, mail: Vec::new() })
-    }
-
-    /// The same meeting in another calendar of its owner. Thunderbird moves an event by storing it in the new calendar, and removing it from
-    /// the old one: nobody has to hear of that.
-    async fn twin(&self, place: &Place, uid: &str) -> Result<Option<Object>, Fault> {
-        let mut other = place.clone();
-        for folder in &place.others {
-            other.folder.id = *folder;
-            let which = (Which::Ident(uid.to_owned()), true);
-            if let Some(found) = self.portion(&other, which, String::new()).await?.0.pop() {
-                return Ok(Some(found));
-            }
-        }
-        Ok(None)
-    }
-
-    async fn twin_of(
-        self: &Arc<Self>,
-        place: &Place,
-        text: &Bytes,
-    ) -> Result<Option<Object>, Fault> {
-        if place.shelf() == Shelf::Cards || place.others.is_empty() {
-            return Ok(None);
-        }
-        let (is_light, text) = (is_light(text), text.clone());
-        let meeting = move |_: &Self| {
-            let calendar = Calendar::parse(&text)?;
-            Ok(calendar.uid().filter(|_| !itip::people(&calendar).is_empty()))
-        };
-        match self.work(is_light, meeting).await? {
-            Some(uid) => self.twin(place, &uid).await,
-            None => Ok(None),
-        }
-    }
-
-    /// What storing an event leads to: its guests are told, and what its owner's program may not change stays.
-    fn plan_event(
-        &self,
-        viewer: &Viewer,
-        place: &Place,
-        before: Option<&Object>,
-        sent: Bytes,
-    ) -> Result<Planned, Fault> {
-        before.map_or(Ok(()), |before| place.may_change(before))?;
-        let zones = self.zones_of(place);
-        let old = before.and_then(|object| object.content.as_deref());
-        let old = old.and_then(|old| Calendar::parse(old).ok());
-        let mut new = Calendar::parse(&sent)?;
-        let has_repeats = new.drop_repeats();
-        let other = match (place.access, &old) {
-            // the alarms are the owner's
-            (Some(_), Some(old)) => Some(sharing::with_own_alarms(&new, old, &zones)),
-            (Some(_), None) => Some(sharing::without_alarms(&new)),
-            (None, _) => has_repeats.then(|| new.to_bytes()),
-        };
-        let other = other.map(Bytes::from);
-        let calendar = other.as_deref().map_or(Ok(new), Calendar::parse)?;
-        let mut found = facts(&calendar, &zones)?;
-        place.takes(found.kind)?;
-        let seen: Vec<&Calendar<'_>> = old.iter().chain([&calendar]).collect();
-        let is_meeting =
-            seen.iter().flat_map(|one| one.items()).any(|item| item.first("ORGANIZER").is_some());
-        let mut scheduled = itip::Scheduled::default();
-        if is_meeting {
-            let addresses = self.addresses_in(place.owner, &seen);
-            if place.access.is_some() && old.is_none() {
-                self.check_organizer(viewer, &calendar, &addresses)?;
-            }
-            let owner = itip::Owner { addresses: &addresses, zones: &zones, now: self.now() };
-            scheduled = itip::stored(old.as_ref(), &calendar, owner)?;
-        }
-        if let Some(instead) = &scheduled.instead {
-            found = facts(&Calendar::parse(instead)?, &zones)?;
-        }
-        let other = scheduled.instead.map(Bytes::from).or_else(|| other.clone());
-        Ok(Planned {
-            is_changed: other.is_some(),
-            text: other.unwrap_or_else(|| sent.clone()),
-            facts: found,
-            quiet: scheduled.only_answers,
-            mail: self.letters(place, scheduled.messages, &zones),
-        })
-    }
-
-    /// Nobody would hear of a meeting that somebody calls in his own name into the calendar of somebody else.
-    fn check_organizer(
-        &self,
-        viewer: &Viewer,
-        calendar: &Calendar<'_>,
-        owner: &[String],
-    ) -> Result<(), Fault> {
-        let organizers = calendar.items().filter_map(|item| address(item.first("ORGANIZER")?));
-        let mine = self.addresses_in(viewer.account.id, &[calendar]);
-        match organizers.into_iter().any(|one| mine.contains(&one) && !owner.contains(&one)) {
-            false => Ok(()),
-            true => {
-                let text = "In this calendar only its owner can invite people. \
-                            Use your own calendar, or name the owner as the organiser.";
-                let condition = (CALDAV, "organizer-allowed");
-                Err(Fault::Because(condition.into(), text.to_owned()))
-            }
-        }
+        Err(Why::contended().into())
     }
 
     pub(super) async fn delete(self: &Arc<Self>, call: Call) -> Result<Response, Fault> {
@@ -334,7 +135,7 @@ impl Context {
                 let place = self.place(&call.viewer, *home, slug).await?;
                 let tag = place.token();
                 call.headers.only.check(Some(&tag), None, false).map_err(Fault::Status)?;
-                self.discard(&call, &place).await?;
+                self.discard(&call.viewer.account, &place).await?;
             }
             Path::Object(home, slug, name) if !is_company(*home, slug) => {
                 let place = self.place(&call.viewer, *home, slug).await?;
@@ -352,50 +153,13 @@ impl Context {
             let (tag, schedule) = (tag(place, &object), schedule_tag(&object));
             let only = &call.headers.only;
             only.check(Some(&tag), Some(&schedule), false).map_err(Fault::Status)?;
-            place.may_change(&object)?;
-            let facts = &object.row.facts;
-            let is_moved =
-                facts.flags & Facts::MEETING > 0 && self.twin(place, &facts.ident).await?.is_some();
-            let mail = match is_moved {
-                true => Vec::new(),
-                false => self.farewell(place, &object, call.headers.schedule_reply).await?,
-            };
-            place.may_send(&mail)?;
-            self.check_letters(&call.viewer, &mail).await?;
-            let change = ObjectChange::Remove {
-                folder: place.folder.id,
-                name: name.to_owned(),
-                only: Only::Body(object.body),
-                mail,
-            };
-            match self.ask(Request::ChangeObjects { mailbox: place.mailbox(), change }).await {
-                Err(Fault::Status(412)) => {}
-                Err(fault) => return Err(fault),
-                Ok(_) => return Ok(()),
+            let telling = if call.headers.schedule_reply { Telling::All } else { Telling::Guests };
+            match self.planner.remove(&call.viewer.account, place, &object, telling).await {
+                Err(Why::Refused(Refusal::Changed)) => {}
+                outcome => return outcome.map_err(|why| place.refusal(why)),
             }
         }
-        Err(Fault::Later("others change the same object all the time".to_owned()))
-    }
-
-    /// Who has to hear that an event is gone from this calendar.
-    async fn farewell(
-        self: &Arc<Self>,
-        place: &Place,
-        object: &Object,
-        answer: bool,
-    ) -> Result<Vec<Outgoing>, Fault> {
-        if object.row.facts.flags & Facts::MEETING == 0 {
-            return Ok(Vec::new());
-        }
-        let (place, text) = (place.clone(), object.content.clone().unwrap_or_default());
-        let write = move |context: &Self| {
-            let Ok(calendar) = Calendar::parse(&text) else { return Ok(Vec::new()) };
-            let zones = context.zones_of(&place);
-            let addresses = context.addresses_in(place.owner, &[&calendar]);
-            let owner = itip::Owner { addresses: &addresses, zones: &zones, now: context.now() };
-            Ok(context.letters(&place, itip::removed(&calendar, owner, answer)?, &zones))
-        };
-        self.work(are_light([object]), write).await
+        Err(Why::contended().into())
     }
 
     /// MOVE and COPY.
@@ -421,7 +185,9 @@ impl Context {
         let tag = tag(&place, &object);
         call.headers.only.check(Some(&tag), None, false).map_err(Fault::Status)?;
         place.may_change(&object)?;
-        target.takes(object.row.facts.kind)?;
+        if !target.folder.takes(object.row.facts.kind) {
+            return Err(Why::OtherKind.into());
+        }
         if !copies {
             place.need(Access::Write)?;
         }
@@ -482,9 +248,14 @@ impl Context {
             // the meeting is nobody's whose guests know him
             false => self.farewell(place, object, call.headers.schedule_reply).await?,
         };
-        place.may_send(&mail)?;
-        self.check_letters(&call.viewer, &mail).await?;
-        let is_new = self.store(target, name, planned, only).await?.is_new;
+        self.check_letters(&call.viewer.account, place, &mail)
+            .await
+            .map_err(|why| place.refusal(why))?;
+        let is_new = self
+            .store(target, name, planned, only)
+            .await
+            .map_err(|why| target.refusal(why))?
+            .is_new;
         if !copies {
             let (folder, only) = (place.folder.id, Only::Body(object.body));
             let change = ObjectChange::Remove { folder, name: object.row.name.clone(), only, mail };

@@ -1,8 +1,6 @@
 //! Principals: people, groups and rooms, as calendar programs look for them.
 
-use posthouse_directory::{
-    AccountId, AccountView, DomainId, KindView, PersonQuery, ResourceKind, key,
-};
+use posthouse_directory::{AccountId, AccountView, KindView, PersonQuery, ResourceKind};
 use posthouse_groupware::filter::{MatchType, TextMatch};
 use uuid::Uuid;
 
@@ -65,12 +63,6 @@ fn fits(wanted: &TextMatch, value: &str) -> bool {
 }
 
 impl Context {
-    /// The only domain whose people a viewer sees, if that is so.
-    pub(super) fn only_domain(&self, viewer: &Viewer) -> Option<DomainId> {
-        let own_only = self.directory.flag(key::LDAP_OWN_DOMAIN_ONLY);
-        own_only.then_some(viewer.account.domain)
-    }
-
     /// Somebody by id. Whoever is not shown in the address book is there for himself only.
     pub(super) fn somebody(&self, viewer: &Viewer, id: Uuid) -> Option<Somebody> {
         if id == viewer.id() {
@@ -82,7 +74,7 @@ impl Context {
             let addresses = self.directory.addresses_of(account.id);
             return Some(Somebody { id, name, addresses, kind: "INDIVIDUAL" });
         }
-        let (only, mut found) = (self.only_domain(viewer), None);
+        let (only, mut found) = (self.only_domain(&viewer.account), None);
         let query = PersonQuery { account: Some(AccountId(id)), ..PersonQuery::default() };
         self.directory.people(&query, &mut |_, view| {
             if only.is_none_or(|only| only == view.domain) {
@@ -106,7 +98,7 @@ impl Context {
             true => texts.filter(|text| !text.is_empty()).collect(),
             false => Vec::new(),
         };
-        let only = self.only_domain(viewer);
+        let only = self.only_domain(&viewer.account);
         let query = PersonQuery { contains_any, ..PersonQuery::default() };
         let mut found = Vec::new();
         self.directory.people(&query, &mut |_, view| {

@@ -10,7 +10,7 @@ use super::{
     Context,
     company::{self, CompanyCard},
     people::Somebody,
-    place::Place,
+    place::{Addressed, Place},
     viewer::Viewer,
 };
 use crate::codec::{

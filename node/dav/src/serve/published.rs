@@ -10,7 +10,11 @@ use posthouse_directory::{Access, AccountId, Publication};
 use posthouse_store::MailboxId;
 use tokio::sync::Semaphore;
 
-use super::{Context, fault::Fault, place::Place};
+use super::{
+    Context,
+    fault::Fault,
+    place::{Addressed, Place},
+};
 use crate::codec::{Headers, Shelf};
 
 /// What [`Publication::path`] begins with.

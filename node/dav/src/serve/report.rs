@@ -10,6 +10,7 @@ use posthouse_groupware::{
     Calendar, Card, Selection, Version, Wanted as Form, Zones, card_matches,
     filter::ComponentFilter, filter::Span, matches, widest, written_as,
 };
+use posthouse_planner::are_light;
 use posthouse_store::{Object, Request, Response as Answer, Which};
 
 use super::{
@@ -20,10 +21,9 @@ use super::{
     multistatus,
     objects::DATA,
     people::Somebody,
-    place::Place,
+    place::{Addressed, Place},
     properties::Resource,
     viewer::Viewer,
-    work::are_light,
 };
 use crate::codec::{
     Condition, Dates, Expanded, Home, Multistatus, Path, Propfind, Report, Shelf, Value, Wanted,
@@ -184,7 +184,8 @@ impl Context {
             }
             (Report::Expand(wanted), path) => self.expand(viewer, path, wanted, is_minimal),
             (_, Path::Collection(home, slug)) if is_company(*home, slug) => {
-                let (book, viewer, home) = (self.company(viewer).await?, viewer.clone(), *home);
+                let (book, viewer, home) =
+                    (self.company(&viewer.account).await?, viewer.clone(), *home);
                 let is_light = matches!(&report, Report::Sync { token: Some(token), .. } if *token == book.token);
                 let all = move |context: &Self| {
                     context.report_company(&viewer, (home, &book), &report, is_minimal)

@@ -1,4 +1,4 @@
-//! Invitations that go out (RFC 6638), and what else programs post.
+//! What programs post: questions for busy times (RFC 6638), and shares.
 
 use std::sync::Arc;
 
@@ -6,52 +6,17 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
-use posthouse_directory::{AccountId, Actor, Change, Share};
-use posthouse_groupware::{Zones, itip, message};
-use posthouse_store::Outgoing;
+use posthouse_directory::AccountId;
 
-use super::{Call, Context, fault::Fault, place::Place, viewer::Viewer};
-use crate::codec::{Access, Condition, Invite, Path, Posted, Refused, name::cal};
+use super::{
+    Call, Context,
+    fault::Fault,
+    place::{Addressed, Place},
+    viewer::Viewer,
+};
+use crate::codec::{Access, Invite, Path, Posted};
 
 impl Context {
-    /// Mails that go out together with the change of an event. They name who has written them, if that is not the owner.
-    pub(super) fn letters(
-        &self,
-        place: &Place,
-        messages: Vec<itip::Outgoing>,
-        zones: &Zones,
-    ) -> Vec<Outgoing> {
-        let deputy =
-            place.access.and_then(|_| self.addresses(AccountId(place.viewer)).into_iter().next());
-        let letter = |one: itip::Outgoing| {
-            let one = match &deputy {
-                Some(deputy) => one.sent_by(deputy),
-                None => one,
-            };
-            let id = self.env.random.u128();
-            let named = format!("<{id:032x}@{}>", self.host);
-            Outgoing::new(id, &one.from, &one.to, message::mail(&one, zones, self.now(), &named))
-        };
-        messages.into_iter().map(letter).collect()
-    }
-
-    /// Refuses letters to people to whom the sender may not write.
-    pub(super) async fn check_letters(
-        &self,
-        viewer: &Viewer,
-        mail: &[Outgoing],
-    ) -> Result<(), Fault> {
-        let to = mail.iter().flat_map(|one| &one.recipients);
-        let to: Vec<String> = to.map(|recipient| recipient.address.clone()).collect();
-        if to.is_empty() {
-            return Ok(());
-        }
-        (self.may_write)(viewer.account.clone(), to).await.map_err(|why| {
-            let missing = vec![(viewer.principal(), cal::SCHEDULE_SEND)];
-            Fault::Because(Refused::Condition(Condition::NeedPrivileges(missing)), why)
-        })
-    }
-
     pub(super) async fn post(self: &Arc<Self>, call: Call) -> Result<Response, Fault> {
         match &call.path {
             Path::Outbox(_) => {
@@ -96,7 +61,6 @@ impl Context {
             let is_seen = before.contains(&id) || self.somebody(viewer, id.0).is_some();
             (id != owner && is_seen).then_some(id)
         };
-        let mut known = before.clone();
         let mut changes = Vec::new();
         for invite in invites {
             let (who, access) = match &invite {
@@ -107,19 +71,11 @@ impl Context {
                 Invite::Remove(who) => (who, None),
             };
             // somebody outside has no home here that could show it
-            let Some(id) = whose(who) else { return Err(Fault::Status(403)) };
-            known.retain(|other| *other != id);
-            known.extend(access.map(|_| id));
-            changes.push(Share::set(owner, folder, id, access));
-            // who is invited anew sees it again, whatever he did with it before
-            if access.is_some() && !before.contains(&id) {
-                changes.push(Share::subscribe(id, owner, folder, None));
-            }
+            changes.push((whose(who).ok_or(Fault::Status(403))?, access));
         }
-        if known.len() > Share::MAX || changes.len() > 2 * Share::MAX {
-            return Err(Fault::Status(507));
+        match self.planner.share(&viewer.account, place, &changes).await {
+            Err(posthouse_planner::Fault::TooMuch) => Err(Fault::Status(507)),
+            outcome => Ok(outcome?),
         }
-        let actor = Actor::Account(viewer.account.id);
-        Ok(self.directory.change(actor, Change::All(changes)).await?)
     }
 }

@@ -3,12 +3,10 @@
 use std::sync::Arc;
 
 use posthouse_auth::Identity;
-use posthouse_directory::{Account, AccountId};
-use posthouse_groupware::{Calendar, itip};
+use posthouse_directory::Account;
 use posthouse_store::MailboxId;
 use uuid::Uuid;
 
-use super::Context;
 use crate::codec::{Home, Path, Shelf};
 
 /// Whoever asks.
@@ -38,22 +36,5 @@ impl Viewer {
 
     pub(super) fn principal(&self) -> String {
         Path::Principal(self.id()).to_string()
-    }
-}
-
-impl Context {
-    /// All addresses of an account, in small letters.
-    pub(super) fn addresses(&self, account: AccountId) -> Vec<String> {
-        self.directory.addresses_of(account).iter().map(|one| one.to_lowercase()).collect()
-    }
-
-    /// Which of the people in an event are this account: events name it by whatever address their writer knew.
-    pub(super) fn addresses_in(
-        &self,
-        account: AccountId,
-        calendars: &[&Calendar<'_>],
-    ) -> Vec<String> {
-        let named = calendars.iter().flat_map(|calendar| itip::people(calendar));
-        self.directory.own_among(account, named)
     }
 }

@@ -104,15 +104,17 @@ impl Site {
         let host = "mail.example.test".to_owned();
         let options = AuthOptions { folder: at("auth"), host: host.clone() };
         let auth = Authenticator::open(directory.clone(), options).await.unwrap();
-        let router = posthouse_dav::router(Arc::new(posthouse_dav::Context {
+        let planner = Arc::new(posthouse_planner::Planner {
             directory: directory.clone(),
             stores: stores.clone(),
             env,
             host,
             zones: Zones::default(),
             may_write: Box::new(|_, _| Box::pin(async { Ok(()) })),
-            shared: posthouse_dav::Shared::default(),
-        }));
+            memory: posthouse_planner::Memory::default(),
+        });
+        let shared = posthouse_dav::Shared::default();
+        let router = posthouse_dav::router(Arc::new(posthouse_dav::Context { planner, shared }));
         let stranger = Person { id: AccountId(fresh_id()), identity: None, router };
         let (anna, ben, domain) = (stranger.clone(), stranger.clone(), DomainId(fresh_id()));
         let mut site =

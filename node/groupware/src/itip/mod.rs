@@ -3,7 +3,7 @@
 mod answer;
 mod guest;
 mod meeting;
-mod object;
+pub(crate) mod object;
 mod organizer;
 mod receive;
 

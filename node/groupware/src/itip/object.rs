@@ -126,20 +126,20 @@ pub(super) fn recognised<'c>(part: &IcalCst<'c>, guests: &[String], now: i64) ->
 }
 
 /// How a series writes its times: what names one of its dates has to look alike, or some programs do not find it.
-struct Form {
-    start: When,
+pub(crate) struct Form {
+    pub(crate) start: When,
     zone: Option<String>,
 }
 
 impl Form {
-    fn new(series: Component<'_>, reader: &Reader<'_>) -> Option<Self> {
+    pub(crate) fn new(series: Component<'_>, reader: &Reader<'_>) -> Option<Self> {
         let zone = series.first("DTSTART").and_then(|line| line.parameter("TZID"));
         let start = reader.time(series, "DTSTART")?;
         Some(Self { start, zone: zone.map(Cow::into_owned) })
     }
 
     /// A line with a time of the series' clock.
-    fn line(&self, name: &'static str, local: i64) -> IcalLine<'static> {
+    pub(crate) fn line(&self, name: &'static str, local: i64) -> IcalLine<'static> {
         let is_utc = self.start.clock == Clock::Utc;
         let value = written(local, self.start.day) + if is_utc { "Z" } else { "" };
         let mut line = IcalLine::text(name, value);
@@ -192,7 +192,7 @@ pub(super) fn exception<'c>(
 }
 
 /// Gives an exception the people of its series if it names none: each message has to say whom it is about.
-pub(super) fn with_people<'c>(mut part: IcalCst<'c>, series: Option<&IcalCst<'c>>) -> IcalCst<'c> {
+pub(crate) fn with_people<'c>(mut part: IcalCst<'c>, series: Option<&IcalCst<'c>>) -> IcalCst<'c> {
     for name in ["ORGANIZER", "ATTENDEE"] {
         if Component(&part).first(name).is_some() {
             continue;
@@ -221,7 +221,7 @@ pub(super) fn people_lines<'t, 'c>(
 }
 
 /// The part of an object at a place.
-pub(super) fn part_at<'t, 'c>(tree: &'t mut IcalCst<'c>, at: usize) -> Option<&'t mut IcalCst<'c>> {
+pub(crate) fn part_at<'t, 'c>(tree: &'t mut IcalCst<'c>, at: usize) -> Option<&'t mut IcalCst<'c>> {
     match tree.items.get_mut(at) {
         Some(IcalItem::Component(part)) => Some(part),
         _ => None,

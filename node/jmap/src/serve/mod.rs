@@ -23,7 +23,7 @@ use axum::{
 use posthouse_auth::Identity;
 use posthouse_cluster::Environment;
 use posthouse_directory::Directory;
-use posthouse_groupware::Zones;
+use posthouse_planner::Planner;
 use posthouse_store::Stores;
 use serde_json::json;
 
@@ -44,8 +44,8 @@ pub struct Context {
     pub env: Environment,
     /// What this host calls itself.
     pub host: String,
-    /// Time zones, with the one that counts where a calendar names none.
-    pub zones: Zones,
+    /// Calendars and address books.
+    pub planner: Arc<Planner>,
     /// Takes the mail that users send.
     pub post: Arc<dyn posthouse_store::PostOffice>,
     /// What all requests have in common.

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, unreachable_pub)] // a test fails by panicking
 
 mod attacks;
+mod groupware;
 mod letters;
 mod mail;
 mod mailboxes;

@@ -14,7 +14,6 @@ use posthouse_directory::{
     Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, Origin,
     State, User, fresh_id,
 };
-use posthouse_groupware::Zones;
 use posthouse_store::{MailboxId, Quota, Request, Store, StoreOptions, Stores};
 use serde_json::{Value, json};
 use tower::ServiceExt;
@@ -88,12 +87,13 @@ impl Site {
         let host = "mail.example.test".to_owned();
         let options = AuthOptions { folder: at("auth"), host: host.clone() };
         let auth = Authenticator::open(directory.clone(), options).await.unwrap();
+        let planner = crate::groupware::planner(&directory, &stores, &env);
         let router = posthouse_jmap::router(Arc::new(posthouse_jmap::Context {
             directory: directory.clone(),
             stores: stores.clone(),
             env,
             host,
-            zones: Zones::default(),
+            planner,
             post: Arc::new(crate::sending::Counter(stores.clone())),
             shared: posthouse_jmap::Shared::default(),
             web: Arc::new(crate::web::Pretended),

@@ -113,6 +113,29 @@ pub(crate) fn objects(
             found(db, &sql, params![row, from, to, after, limit])?
         }
         Which::Ident(ident) => found(db, &select("o.ident = ?2"), params![row, ident])?,
+        Which::Ids(ids) => {
+            if ids.len() > Which::MAX {
+                return Err(Refusal::Limit(format!("{} ids at once", Which::MAX)).into());
+            }
+            let (sql, mut all) = (select("o.id = ?2"), Vec::new());
+            for id in ids {
+                all.extend(found(db, &sql, params![row, signed(id.0)])?);
+            }
+            all.retain(|(object, _)| object.row.name.as_str() > after);
+            all.sort_by(|one, other| one.0.row.name.cmp(&other.0.row.name));
+            all
+        }
+        Which::Gone(since) if content || *since < folder.horizon => {
+            return Err(Refusal::Forgotten.into());
+        }
+        Which::Gone(since) => {
+            let sql = format!(
+                "SELECT {}, zeroblob(32), 0, 0, 0 FROM objects o INDEXED BY objects_by_modseq
+                 WHERE o.folder = ?1 AND o.modseq > ?2 AND o.uid = 0 AND o.name > ?3 ORDER BY o.name LIMIT ?4",
+                object::COLUMNS
+            );
+            found(db, &sql, params![row, signed(*since), after, limit])?
+        }
         Which::Names(names) => {
             if names.len() > Which::MAX {
                 return Err(Refusal::Limit(format!("{} names at once", Which::MAX)).into());

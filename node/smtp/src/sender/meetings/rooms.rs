@@ -5,7 +5,7 @@ use std::sync::Arc;
 use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, Kind};
 use posthouse_groupware::{
-    Calendar, address,
+    Calendar,
     booking::{self, Room},
     filter::Span,
     itip::{self, Answer, Ignored},
@@ -145,7 +145,8 @@ impl Planner {
         }
         let others = others.iter().filter(|other| other.row.facts.ident != asked.invitation.uid);
         let others = others.filter_map(|other| Calendar::parse(other.content.as_deref()?).ok());
-        let others = others.filter(|other| !self.is_left_over(other));
+        let others =
+            others.filter(|other| !posthouse_planner::is_left_over(&self.directory, other));
         let days = terms.window_days.map_or(booking::WINDOW_DAYS, i64::from);
         match room.answer(wanted, others, days) {
             booking::Answer::Accepted if is_allowed => (Answer::Accepted, String::new()),
@@ -155,17 +156,6 @@ impl Planner {
             }
             other => (Answer::Declined, other.to_string()),
         }
-    }
-
-    /// Whether a booking is that of somebody who was here and is gone: nobody could take it back.
-    fn is_left_over(&self, booked: &Calendar<'_>) -> bool {
-        let organizer = booked.items().find_map(|item| address(item.first("ORGANIZER")?));
-        organizer.is_some_and(|organizer| {
-            let host = organizer.rsplit_once('@').map_or("", |(_, host)| host);
-            self.directory.domain_named(host).is_some()
-                && self.directory.holder_of(&organizer).is_none()
-                && self.directory.resolve(&organizer).targets.is_empty()
-        })
     }
 
     /// Mails that this server writes for one of its calendars. Their ids come from that of the change.

@@ -2,35 +2,36 @@
 
 use std::sync::Arc;
 
-use axum::body::Bytes;
+use bytes::Bytes;
+use posthouse_directory::Directory;
 use posthouse_groupware::{
     Calendar, address,
     booking::{self, Answer, Room},
 };
 use posthouse_store::{Facts, ObjectKind, Which};
 
-use super::{Context, fault::Fault, mounts::is_room, place::Place};
-use crate::codec::name::CALDAV;
+use crate::{Fault, Place, Planner, folders::is_room};
 
-impl Context {
-    pub(super) fn is_of_room(&self, place: &Place) -> bool {
+/// Whether a booking is that of somebody who is gone. A room passes over those.
+pub fn is_left_over(directory: &Directory, booked: &Calendar<'_>) -> bool {
+    let organizer = booked.items().find_map(|item| address(item.first("ORGANIZER")?));
+    organizer.is_some_and(|organizer| {
+        let host = organizer.rsplit_once('@').map_or("", |(_, host)| host);
+        directory.domain_named(host).is_some()
+            && directory.holder_of(&organizer).is_none()
+            && directory.resolve(&organizer).targets.is_empty()
+    })
+}
+
+impl Planner {
+    /// Whether it is the calendar of a room.
+    pub fn is_of_room(&self, place: &Place) -> bool {
         place.access.is_some()
             && self.directory.account(place.owner).is_some_and(|one| is_room(&one))
     }
 
-    /// Whether a booking is that of somebody who is gone. The room passes over those too when it answers by mail.
-    fn is_left_over(&self, booked: &Calendar<'_>) -> bool {
-        let organizer = booked.items().find_map(|item| address(item.first("ORGANIZER")?));
-        organizer.is_some_and(|organizer| {
-            let host = organizer.rsplit_once('@').map_or("", |(_, host)| host);
-            self.directory.domain_named(host).is_some()
-                && self.directory.holder_of(&organizer).is_none()
-                && self.directory.resolve(&organizer).targets.is_empty()
-        })
-    }
-
     /// Refuses an event that meets another one of the room. That holds for as long as its calendar is as `place` has it.
-    pub(super) async fn check_booking(
+    pub async fn check_booking(
         self: &Arc<Self>,
         place: &Place,
         (name, text, facts): (&str, &Bytes, &Facts),
@@ -42,7 +43,7 @@ impl Context {
         let state = (name.to_owned(), Vec::new());
         let others = self.objects(place, (which, true), state, |_, (name, others), object| {
             others.extend(object.content.filter(|_| object.row.name != *name));
-            Ok(())
+            Ok::<_, Fault>(())
         });
         let (others, text) = (others.await?.1, text.clone());
         let (owner, zones) = (place.owner, self.zones_of(place));
@@ -52,11 +53,10 @@ impl Context {
             addresses.extend(context.addresses_in(owner, &[&wanted]));
             let room = Room { addresses: &addresses, zones: &zones, now: context.now() };
             let others = others.iter().filter_map(|text| Calendar::parse(text).ok());
-            let others = others.filter(|other| !context.is_left_over(other));
+            let others = others.filter(|other| !is_left_over(&context.directory, other));
             match room.answer(&wanted, others, booking::MAX_WINDOW_DAYS) {
                 why @ (Answer::Taken { .. } | Answer::TooMany) => {
-                    let condition = (CALDAV, "valid-calendar-object-resource");
-                    Err(Fault::Because(condition.into(), why.to_string()))
+                    Err(Fault::Taken(why.to_string()))
                 }
                 // who looks after it knows how far ahead it may be had
                 Answer::Accepted | Answer::TooFar { .. } | Answer::Over => Ok(()),

@@ -1,0 +1,273 @@
+//! The lines of a card, as version 4 has them, and the entries that they are.
+
+use ical::tree::line::IcalLine;
+use serde_json::{Value, json};
+
+use super::{
+    Fit,
+    parts::{
+        Keyed, Pairs, list, members, pieces, read_word, say, set, set_of, text, unescaped, uri,
+    },
+};
+use crate::{
+    lines::{Property, escaped, put_parameter},
+    versions::{kinds, set_kinds},
+};
+
+const CONTEXTS: (&str, Pairs) = ("contexts", &[("work", "WORK"), ("private", "HOME")]);
+const FEATURES: (&str, Pairs) = (
+    "features",
+    &[
+        ("mobile", "CELL"),
+        ("voice", "VOICE"),
+        ("fax", "FAX"),
+        ("pager", "PAGER"),
+        ("text", "TEXT"),
+        ("video", "VIDEO"),
+    ],
+);
+
+/// Kinds of components in the order in which people say them, each with its position in the line.
+pub(super) type Layout = &'static [(&'static str, usize)];
+pub(super) const NAME: Layout =
+    &[("title", 3), ("given", 1), ("given2", 2), ("surname", 0), ("credential", 4)];
+const ADDRESS: Layout = &[
+    ("name", 2),
+    ("apartment", 1),
+    ("postOfficeBox", 0),
+    ("locality", 3),
+    ("region", 4),
+    ("postcode", 5),
+    ("country", 6),
+];
+
+pub(super) const KEYED: [Keyed; 11] = [
+    Keyed {
+        property: "nicknames",
+        lines: &["NICKNAME"],
+        read: |line| one(line, "name"),
+        write: |line, _, new| write_text(line, &new["name"]),
+    },
+    Keyed {
+        property: "organizations",
+        lines: &["ORG"],
+        read: |line| {
+            let (value, mut found) = (line.value(), json!({}));
+            let mut names = pieces(&value, ';').into_iter().map(unescaped);
+            say(&mut found, "name", names.next());
+            let units = names.filter(|name| !name.is_empty()).map(|name| json!({ "name": name }));
+            say(&mut found, "units", units.collect::<Vec<_>>());
+            (found != json!({})).then_some(found)
+        },
+        write: |line, _, new| {
+            let names = [new].into_iter().chain(list(&new["units"])?);
+            let names = names.map(|one| text(&one["name"]).map(escaped));
+            set(line, names.collect::<Fit<Vec<_>>>()?.join(";"));
+            Ok(())
+        },
+    },
+    Keyed {
+        property: "titles",
+        lines: &["TITLE", "ROLE"],
+        read: |line| {
+            Some(of_kind(one(line, "name")?, if line.is("ROLE") { "role" } else { "title" }))
+        },
+        write: |line, old, new| {
+            rename(line, (old, new), ("role", "ROLE"), "TITLE");
+            write_text(line, &new["name"])
+        },
+    },
+    Keyed {
+        property: "emails",
+        lines: &["EMAIL"],
+        read: |line| Some(typed(line, one(line, "address")?, &[CONTEXTS])),
+        write: |line, old, new| {
+            set(line, escaped(uri(&new["address"])?));
+            write_types(line, (old, new), &[CONTEXTS])
+        },
+    },
+    Keyed {
+        property: "phones",
+        lines: &["TEL"],
+        read: |line| Some(typed(line, one(line, "number")?, &[CONTEXTS, FEATURES])),
+        write: |line, old, new| {
+            if old["number"] != new["number"] {
+                write_text(line, &new["number"])?;
+                put_parameter(line, "VALUE", "");
+            }
+            write_types(line, (old, new), &[CONTEXTS, FEATURES])
+        },
+    },
+    Keyed {
+        property: "addresses",
+        lines: &["ADR"],
+        read: |line| {
+            let mut address = json!({});
+            say(&mut address, "components", components(&line.value(), ADDRESS));
+            say(&mut address, "full", line.parameter("LABEL"));
+            (address != json!({})).then(|| typed(line, address, &[CONTEXTS]))
+        },
+        write: |line, old, new| {
+            if old.is_null() || old["components"] != new["components"] {
+                set(line, joined(&new["components"], ADDRESS)?);
+            }
+            put_parameter(line, "LABEL", text(&new["full"])?);
+            write_types(line, (old, new), &[CONTEXTS])
+        },
+    },
+    Keyed {
+        property: "anniversaries",
+        lines: &["BDAY", "ANNIVERSARY"],
+        read: |line| {
+            let kind = if line.is("BDAY") { "birth" } else { "wedding" };
+            Some(json!({ "kind": kind, "date": read_date(&line.value())? }))
+        },
+        write: |line, old, new| {
+            rename(line, (old, new), ("birth", "BDAY"), "ANNIVERSARY");
+            set(line, written_date(&new["date"]).ok_or("needs a month and a day, or a year")?);
+            Ok(())
+        },
+    },
+    Keyed {
+        property: "links",
+        lines: &["URL"],
+        read: |line| Some(typed(line, one(line, "uri")?, &[CONTEXTS])),
+        write: write_link,
+    },
+    Keyed {
+        property: "onlineServices",
+        lines: &["IMPP"],
+        read: |line| Some(typed(line, one(line, "uri")?, &[CONTEXTS])),
+        write: write_link,
+    },
+    Keyed {
+        property: "notes",
+        lines: &["NOTE"],
+        read: |line| one(line, "note"),
+        write: |line, _, new| write_text(line, &new["note"]),
+    },
+    Keyed {
+        property: "media",
+        lines: &["PHOTO", "LOGO"],
+        read: |line| {
+            let mut media =
+                of_kind(one(line, "uri")?, if line.is("LOGO") { "logo" } else { "photo" });
+            let inside = media["uri"].as_str()?.strip_prefix("data:");
+            let kind = inside.and_then(|data| Some(data.split_once([';', ','])?.0.to_owned()));
+            say(&mut media, "mediaType", kind);
+            Some(media)
+        },
+        write: |line, old, new| {
+            rename(line, (old, new), ("logo", "LOGO"), "PHOTO");
+            // they describe the former picture
+            line.params.clear();
+            set(line, uri(&new["uri"])?);
+            Ok(())
+        },
+    },
+];
+
+fn one(line: Property<'_>, name: &str) -> Option<Value> {
+    Some(line.text()).filter(|text| !text.trim().is_empty()).map(|text| json!({ name: text }))
+}
+
+fn of_kind(mut entry: Value, kind: &str) -> Value {
+    entry["kind"] = json!(kind);
+    entry
+}
+
+/// Gives a line the name that goes with the kind of its entry.
+fn rename(
+    line: &mut IcalLine<'_>,
+    (old, new): (&Value, &Value),
+    (kind, name): (&str, &'static str),
+    other: &'static str,
+) {
+    if old["kind"] != new["kind"] {
+        line.name = if new["kind"] == kind { name } else { other }.into();
+    }
+}
+
+fn write_text(line: &mut IcalLine<'_>, value: &Value) -> Fit {
+    set(line, escaped(value.as_str().ok_or("needs a text")?));
+    Ok(())
+}
+
+fn write_link(line: &mut IcalLine<'_>, old: &Value, new: &Value) -> Fit {
+    set(line, uri(&new["uri"])?);
+    write_types(line, (old, new), &[CONTEXTS])
+}
+
+fn typed(line: Property<'_>, mut entry: Value, sets: &[(&str, Pairs)]) -> Value {
+    let kinds = kinds(line.0);
+    for (name, pairs) in sets {
+        say(&mut entry, name, set_of(kinds.iter().filter_map(|kind| read_word(pairs, kind))));
+    }
+    say(&mut entry, "pref", line.parameter("PREF").and_then(|rank| rank.parse::<u8>().ok()));
+    entry
+}
+
+fn write_types(
+    line: &mut IcalLine<'_>,
+    (old, new): (&Value, &Value),
+    sets: &[(&str, Pairs)],
+) -> Fit {
+    for (name, pairs) in sets.iter().filter(|(name, _)| old[*name] != new[*name]) {
+        let (mut kinds, wanted) = (kinds(line), members(&new[*name])?);
+        kinds.retain(|kind| read_word(pairs, kind).is_none());
+        let known = pairs.iter().filter(|(word, _)| wanted.contains(word));
+        kinds.extend(known.map(|(_, kind)| (*kind).to_owned()));
+        set_kinds(line, &kinds);
+    }
+    let rank = new["pref"].as_u64().filter(|rank| (1..=100).contains(rank));
+    put_parameter(line, "PREF", &rank.map(|rank| rank.to_string()).unwrap_or_default());
+    Ok(())
+}
+
+pub(super) fn components(value: &str, layout: Layout) -> Vec<Value> {
+    let all = pieces(value, ';');
+    let component = |(kind, at): &(&str, usize)| {
+        let value = unescaped(all.get(*at).filter(|piece| !piece.trim().is_empty())?);
+        Some(json!({ "kind": kind, "value": value }))
+    };
+    layout.iter().filter_map(component).collect()
+}
+
+/// Components of kinds that the line has no place for join the surname, or the street.
+pub(super) fn joined(components: &Value, layout: Layout) -> Fit<String> {
+    let mut all = vec![Vec::new(); layout.len()];
+    for component in list(components)?.iter().filter(|one| one["kind"] != "separator") {
+        let at = layout.iter().find(|(kind, _)| component["kind"] == *kind).map(|(_, at)| *at);
+        let place = all.get_mut(at.unwrap_or(if layout == NAME { 0 } else { 2 }));
+        let value = escaped(text(&component["value"])?);
+        place.into_iter().for_each(|place| place.push(value.clone()));
+    }
+    Ok(all.iter().map(|words| words.join(" ")).collect::<Vec<_>>().join(";"))
+}
+
+fn read_date(value: &str) -> Option<Value> {
+    let value = value.trim().split('T').next()?;
+    let digits = value.replace('-', "");
+    let (year, rest) =
+        if value.starts_with("--") { ("", &*digits) } else { digits.split_at_checked(4)? };
+    let mut date = json!({ "@type": "PartialDate" });
+    for (name, digits) in [("year", Some(year)), ("month", rest.get(..2)), ("day", rest.get(2..4))]
+    {
+        say(&mut date, name, digits.and_then(|digits| digits.parse::<u16>().ok()));
+    }
+    (!date["year"].is_null() || !date["month"].is_null()).then_some(date)
+}
+
+fn written_date(date: &Value) -> Option<String> {
+    let part = |name: &str, most: u64| match &date[name] {
+        Value::Null => Some(None),
+        value => value.as_u64().filter(|number| (1..=most).contains(number)).map(Some),
+    };
+    match (part("year", 9999)?, part("month", 12)?, part("day", 31)?) {
+        (Some(year), Some(month), Some(day)) => Some(format!("{year:04}{month:02}{day:02}")),
+        (None, Some(month), Some(day)) => Some(format!("--{month:02}{day:02}")),
+        (Some(year), Some(month), None) => Some(format!("{year:04}-{month:02}")),
+        (Some(year), None, None) => Some(format!("{year:04}")),
+        _ => None,
+    }
+}

@@ -1,0 +1,130 @@
+//! The four kinds of records, and their ids.
+
+use posthouse_directory::AccountId;
+use posthouse_groupware::js::{local_time, written_time};
+use posthouse_store::{FolderId, FolderUse, ObjectFolder, ObjectId, ObjectKind};
+use serde_json::{Value, json};
+
+use crate::serve::Account;
+
+/// The id of the company's address book.
+pub(super) const COMPANY: &str = "company";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Event,
+    Task,
+    Note,
+    Card,
+}
+
+impl Kind {
+    pub(super) const ALL: [Self; 4] = [Self::Event, Self::Task, Self::Note, Self::Card];
+
+    /// The type of its folders, and its own.
+    pub(super) fn names(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Event => ("Calendar", "CalendarEvent"),
+            Self::Task => ("TaskList", "Task"),
+            Self::Note => ("Notebook", "Note"),
+            Self::Card => ("AddressBook", "ContactCard"),
+        }
+    }
+
+    pub(super) fn stored(self) -> ObjectKind {
+        match self {
+            Self::Event => ObjectKind::Event,
+            Self::Task => ObjectKind::Task,
+            Self::Note => ObjectKind::Note,
+            Self::Card => ObjectKind::Contact,
+        }
+    }
+
+    pub(super) fn is(self, kind: ObjectKind) -> bool {
+        kind == self.stored() || (self, kind) == (Self::Card, ObjectKind::Group)
+    }
+
+    pub(super) fn purpose(self) -> FolderUse {
+        match self {
+            Self::Event => FolderUse::Calendar,
+            Self::Task => FolderUse::Tasks,
+            Self::Note => FolderUse::Notes,
+            Self::Card => FolderUse::Contacts,
+        }
+    }
+
+    pub(super) fn is_kept_in(self, folder: &ObjectFolder) -> bool {
+        folder.takes(self.stored())
+    }
+
+    /// The property that says where a record is.
+    pub(super) fn place(self) -> &'static str {
+        match self {
+            Self::Event => "calendarIds",
+            Self::Task => "taskListId",
+            Self::Note => "notebookId",
+            Self::Card => "addressBookIds",
+        }
+    }
+
+    /// Its value for a folder.
+    pub(super) fn placed(self, folder: &str) -> Value {
+        match self {
+            Self::Event | Self::Card => json!({ folder: true }),
+            Self::Task | Self::Note => json!(folder),
+        }
+    }
+
+    /// A name for a new object.
+    pub(super) fn fresh_name(self) -> String {
+        let ending = if self == Self::Card { "vcf" } else { "ics" };
+        format!("{}.{ending}", posthouse_directory::fresh_id())
+    }
+}
+
+pub(super) fn folder_id(folder: FolderId) -> String {
+    format!("f{}", folder.0)
+}
+
+/// An object, or the date of it that has this `recurrenceId`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Id {
+    pub(super) object: ObjectId,
+    pub(super) date: Option<i64>,
+}
+
+impl Id {
+    pub(super) fn whole(object: ObjectId) -> Self {
+        Self { object, date: None }
+    }
+
+    pub(super) fn read(text: &str) -> Option<Self> {
+        let rest = text.strip_prefix('o')?;
+        let (object, date) =
+            rest.split_once('_').map_or((rest, None), |(one, date)| (one, Some(date)));
+        let time = |date: &str| {
+            let [year, month, day, minute, second] =
+                [0..4, 4..6, 6..11, 11..13, 13..15].map(|at| date.get(at));
+            local_time(&format!("{}-{}-{}:{}:{}", year?, month?, day?, minute?, second?))
+        };
+        let id = Self { object: ObjectId(object.parse().ok()?), date: date.and_then(time) };
+        (id.to_string() == text).then_some(id)
+    }
+}
+
+impl std::fmt::Display for Id {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let date = self.date.map(|date| format!("_{}", written_time(date).replace(['-', ':'], "")));
+        write!(out, "o{}{}", self.object.0, date.unwrap_or_default())
+    }
+}
+
+/// The id of somebody's card in the company's address book.
+pub(super) fn colleague_id(account: AccountId) -> String {
+    Account::id_of(account).replacen('a', "c", 1)
+}
+
+/// The other way.
+pub(super) fn colleague_of(id: &str) -> Option<AccountId> {
+    Account::owner_of(&format!("a{}", id.strip_prefix('c')?))
+}

@@ -1,0 +1,137 @@
+//! Whatever a record says is read back, in a new text and in one that said something else.
+
+use posthouse_groupware::{
+    Calendar, Card, Zones, facts,
+    js::{self, Entry},
+};
+use posthouse_store::ObjectKind;
+use rand::{prelude::*, rngs::StdRng};
+use serde_json::{Value, json};
+
+/// With all that means something in a line.
+fn words(random: &mut StdRng) -> String {
+    let pieces = [
+        "a",
+        "ü",
+        "𝄞",
+        " ",
+        ";",
+        ",",
+        ":",
+        "\\",
+        "\\n",
+        "\n",
+        "\"",
+        "^",
+        "=",
+        "\nEND:VEVENT\n",
+        "\nEND:VCARD\n",
+    ];
+    let count = random.random_range(0..30);
+    format!("<{}>", (0..count).map(|_| *pieces.choose(random).unwrap()).collect::<String>())
+}
+
+/// Some of these properties.
+fn some(random: &mut StdRng, mut all: Value, always: Value) -> Value {
+    all.as_object_mut().unwrap().retain(|_, _| random.random_bool(0.6));
+    super::with(all, always)
+}
+
+fn event(random: &mut StdRng) -> Value {
+    let day = random.random_range(20..29);
+    let (mut times, hour) = match random.random_range(0..4) {
+        0 => (json!({ "showWithoutTime": true, "duration": "P2D" }), 0),
+        1 => (json!({ "duration": "PT1H30M" }), 7),
+        _ => {
+            let zone = ["Europe/Berlin", "Etc/UTC", "Australia/Lord_Howe"].choose(random);
+            (
+                json!({ "timeZone": zone, "duration": (["PT0S", "PT25H", "P1DT5M"].choose(random)) }),
+                9,
+            )
+        }
+    };
+    let at = |day: i32| format!("2090-03-{day}T{hour:02}:00:00");
+    times["start"] = json!(at(day));
+    if random.random() {
+        times["recurrenceRule"] =
+            json!({ "@type": "RecurrenceRule", "frequency": "daily", "until": at(31) });
+        times["recurrenceOverrides"] = json!({ at(day + 1): { "excluded": true }, at(day + 2): { "title": words(random) + "!" } });
+    }
+    let trigger =
+        json!({ "@type": "OffsetTrigger", "offset": format!("-PT{day}M"), "relativeTo": "end" });
+    let guest = json!({
+        "@type": "Participant", "calendarAddress": "mailto:a@b", "name": words(random), "roles": { "optional": true },
+        "participationStatus": (["accepted", "declined"].choose(random)), "kind": "location",
+    });
+    let all = json!({
+        "title": words(random), "description": words(random), "color": words(random), "keywords": { words(random): true, words(random): true },
+        "locations": { "1": { "@type": "Location", "name": words(random) } }, "privacy": "secret", "freeBusyStatus": "free", "priority": 3,
+        "virtualLocations": { "1": { "@type": "VirtualLocation", "uri": "https://a.test/b,c", "name": words(random) } },
+        "alerts": { "1": { "@type": "Alert", "action": "display", "trigger": trigger } }, "participants": { "pYUBi": guest },
+        "example.org:more": { words(random): [1, words(random)] },
+    });
+    some(random, all, times)
+}
+
+fn card(random: &mut StdRng) -> Value {
+    let parts = |random: &mut StdRng, kinds: [&str; 2]| {
+        kinds.map(|kind| json!({ "kind": kind, "value": words(random) }))
+    };
+    let name = json!({ "full": words(random), "components": parts(random, ["given", "surname"]) });
+    let all = json!({
+        "nicknames": { "1": { "name": words(random) } }, "notes": { "1": { "note": words(random) } }, "keywords": { words(random): true },
+        "organizations": { "1": { "name": words(random), "units": [{ "name": words(random) }] } },
+        "titles": { "1": { "name": words(random), "kind": (["title", "role"].choose(random)) } },
+        "emails": { "1": { "address": "a@b", "pref": 1 }, "2": { "address": "c@d", "contexts": { "work": true } } },
+        "phones": { "1": { "number": words(random), "features": { *["fax", "mobile"].choose(random).unwrap(): true } } },
+        "addresses": { "1": { "components": parts(random, ["name", "country"]), "contexts": { "private": true } } },
+        "anniversaries": { "1": { "kind": (["birth", "wedding"].choose(random)), "date": { "@type": "PartialDate", "year": 1980, "month": 5, "day": 7 } } },
+        "media": { "1": { "kind": "photo", "uri": "data:image/png;base64,AAAA", "mediaType": "image/png" } },
+        "links": { "1": { "uri": "https://a.test/b,c;d" } }, "example.org:more": words(random),
+    });
+    let kind = ["individual", "group", "org"].choose(random).unwrap();
+    some(random, all, json!({ "name": name, "kind": kind }))
+}
+
+fn said(mut record: Value) -> Value {
+    let of_server = ["@type", "version", "uid", "created", "updated"];
+    record.as_object_mut().unwrap().retain(|name, _| !of_server.contains(&name.as_str()));
+    record
+}
+
+#[test]
+fn records_are_read_as_they_were_written() {
+    let zones = Zones::default();
+    for seed in 0..150 {
+        let random = &mut StdRng::seed_from_u64(seed);
+        let mut wanted = event(random);
+        let mut text = js::new_entry(ObjectKind::Event, "1", &wanted, &zones, 0).unwrap();
+        for _ in 0..3 {
+            let calendar = Calendar::parse(&text).unwrap();
+            facts(&calendar, &zones).unwrap();
+            let entry = Entry::new(&calendar, &zones).unwrap();
+            assert_eq!(
+                said(entry.record()),
+                wanted,
+                "seed {seed}: {}",
+                String::from_utf8_lossy(&text)
+            );
+            assert_eq!(entry.changed(&entry.record(), 0).unwrap(), text, "seed {seed}");
+            wanted = event(random);
+            text = entry.changed(&wanted, 0).unwrap();
+        }
+        let mut wanted = card(random);
+        let mut text = js::new_card("1", &wanted, 0).unwrap();
+        for _ in 0..3 {
+            let stored = Card::parse(&text).unwrap();
+            assert_eq!(
+                said(js::card(&stored)),
+                wanted,
+                "seed {seed}: {}",
+                String::from_utf8_lossy(&text)
+            );
+            wanted = card(random);
+            text = js::changed_card(&stored, &wanted, 0).unwrap();
+        }
+    }
+}
