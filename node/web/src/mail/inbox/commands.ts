@@ -37,7 +37,7 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
     const at = choice.index - listing.position;
     const next = listing.rows.slice(at + 1).find(stays) ?? listing.rows.slice(0, Math.max(0, at)).reverse().find(stays);
     choice.clear();
-    choice.moveTo(choice.index);
+    choice.moveTo(choice.index, !!isOpenGoing);
     run();
     if (isOpenGoing) go({ ...place, emailId: matchMedia(ONE_PANE).matches ? undefined : next?.id }, true);
   }

@@ -23,6 +23,8 @@ import { Chips, SearchBox } from "./search/box";
 import { folderName, roleName } from "./words";
 
 const Dialogs = lazy(() => import("./dialogs/dialogs"));
+/** How often a list is asked for while the node is still reading older mail. */
+const INDEXING = 4000;
 
 export default function InboxPage() {
   version.use();
@@ -33,7 +35,17 @@ export default function InboxPage() {
   const [showsFolders, setShowsFolders] = useState(false);
 
   const wanted = useMemo(() => listingAt(here), [here.accountId, here.folder, here.words, conversations]);
-  useEffect(() => void wanted.look(), [wanted]);
+  useEffect(() => {
+    const again = () => {
+      wanted.outdate();
+      void wanted.look();
+    };
+    // results are not kept up to date as folders are
+    if (wanted.window && !wanted.source.folder) again();
+    else void wanted.look();
+    const timer = setInterval(() => wanted.window?.isIncomplete && again(), INDEXING);
+    return () => clearInterval(timer);
+  }, [wanted]);
   // while somebody types, the last results stay until the next are there
   const shown = useRef(wanted);
   if (wanted.source.folder || wanted.window || wanted.error || shown.current.source.folder) shown.current = wanted;

@@ -31,13 +31,13 @@ export function useChoice(listing: Listing, openKey: string | undefined) {
   const rows = [...ticks.rows.values()].flatMap((id) => listing.rowOf(id) ?? []);
   const count = ticks.all ? listing.total - rows.length : rows.length;
 
-  const tick = (some: Row[], on: boolean, at: number) => update(({ ticks }) => {
+  const tick = (some: Row[], on: boolean, at: number) => update(({ ticks, cursor }) => {
     const next = new Map(ticks.rows);
     for (const { key, id } of some) {
       if (on === ticks.all) next.delete(key);
       else next.set(key, id);
     }
-    return { ticks: { all: ticks.all, rows: next }, anchor: at };
+    return { ticks: { all: ticks.all, rows: next }, anchor: at, cursor: { ...cursor, index: at, key: listing.at(at)?.key } };
   });
   const isTicked = (row: Row) => ticks.all !== ticks.rows.has(row.key);
 
@@ -45,9 +45,9 @@ export function useChoice(listing: Listing, openKey: string | undefined) {
     index, count, isTicked, isAll: ticks.all && rows.length === 0,
     /** Grows when the row is to be brought into sight. */
     moves: cursor.moves,
-    moveTo(wanted: number) {
+    moveTo(wanted: number, reveal = true) {
       const index = Math.max(0, Math.min(wanted, listing.total - 1));
-      update(({ cursor }) => ({ cursor: { index, key: listing.at(index)?.key, moves: cursor.moves + 1 } }));
+      update(({ cursor }) => ({ cursor: { index, key: listing.at(index)?.key, moves: cursor.moves + Number(reveal) } }));
     },
     /** `stretch`: all rows since the one that was ticked last. */
     async toggle(at: number, stretch = false) {
