@@ -60,14 +60,14 @@ export async function reader(browser, name, { viewport = DESK, isPublic, ...opti
   /** Puts letters into a folder, the last one the newest, and returns their ids. The folder is made if it is not there. */
   async function put(which, ...letters) {
     const id = (await folder(which))?.id ?? (await call("Mailbox/set", { create: { made: { name: which } } })).created.made.id;
-    const ids = [];
-    for (const { isRead, ...one } of letters) {
+    const emails = {};
+    for (const [at, { isRead, ...one }] of letters.entries()) {
       const upload = await context.request.post(`${URL}/jmap/upload/me`, { headers: { ...headers, "content-type": "message/rfc822" }, data: Buffer.from(letter(one)) });
       const receivedAt = new Date((clock += 60_000)).toISOString().replace(/\.\d+/, "");
-      const email = { blobId: (await upload.json()).blobId, mailboxIds: { [id]: true }, keywords: isRead ? { $seen: true } : {}, receivedAt };
-      ids.push((await call("Email/import", { emails: { email } })).created.email.id);
+      emails[`k${String(at).padStart(3, "0")}`] = { blobId: (await upload.json()).blobId, mailboxIds: { [id]: true }, keywords: isRead ? { $seen: true } : {}, receivedAt };
     }
-    return ids;
+    const { created } = await call("Email/import", { emails });
+    return Object.keys(emails).map((key) => created[key].id);
   }
   const email = async (id) => (await call("Email/get", { ids: [id], properties: ["mailboxIds", "keywords"] })).list[0];
   const list = page.getByRole("grid");

@@ -260,7 +260,7 @@ test("each of a million rows can be reached, with few requests", async () => {
   // the node's part is played: storing a million takes too long for a test
   await page.route(API, (route) => {
     const calls = route.request().postDataJSON().methodCalls;
-    if (!calls.some(([name, args]) => name === "Email/query" || args.ids?.[0]?.startsWith("x"))) return route.fallback();
+    if (!calls.some(([name, args]) => name === "Email/query" || (args.ids?.[0]?.startsWith("x") && !args.properties.includes("trust")))) return route.fallback();
     let ids;
     const answer = (name, args) => {
       if (name === "Mailbox/get") return { list: [{ id: folder, name: "Long", parentId: null, role: null, myRights: {} }] };
@@ -298,13 +298,13 @@ test("each of a million rows can be reached, with few requests", async () => {
 test("folders are made, renamed, moved, shared, emptied and removed", async () => {
   await anna.visit();
   await anna.button("New folder").click();
-  await dialog().getByLabel("Name").fill("Keys");
+  await dialog().getByRole("textbox", { name: "Name" }).fill("Keys");
   await anna.keys("Enter");
   await dialog().getByRole("alert").waitFor();
-  await dialog().getByLabel("Name").fill("Plans");
+  await dialog().getByRole("textbox", { name: "Name" }).fill("Plans");
   await anna.keys("Enter");
   await menuOf("Plans", "Rename");
-  await dialog().getByLabel("Name").fill("Projects");
+  await dialog().getByRole("textbox", { name: "Name" }).fill("Projects");
   await anna.keys("Enter");
   await menuOf("Projects", "Move to");
   await dialog().getByLabel("Into").selectOption("Talks");

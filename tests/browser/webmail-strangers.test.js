@@ -78,12 +78,14 @@ test("hostile mail runs nothing, asks nobody, and draws only in its frame", asyn
   assert.equal(await anna.shown.locator("iframe").getAttribute("sandbox"), "allow-same-origin allow-popups allow-popups-to-escape-sandbox");
   assert.equal(await anna.text().locator("script, iframe, object, embed, form, input, svg, math, link, base, [onerror], [onload]").count(), 0);
   assert.equal(await page.locator("main img").count(), 0);
-  // with the frame covered the page looks the same whether or not the mail is in it
-  const look = () => page.screenshot({ mask: [anna.shown.locator(".mail-frame")] });
-  await until(async () => (await anna.row(/^unread/).count()) === 0);
-  const withMail = await look();
-  await anna.shown.locator("iframe").evaluate((frame) => (frame.style.visibility = "hidden"));
-  assert.ok(withMail.equals(await look()));
+  // its cover is magenta, as nothing of ours is
+  const hasCover = async (mask) => page.evaluate(async (bytes) => {
+    const image = await createImageBitmap(new Blob([Uint8Array.from(atob(bytes), (one) => one.charCodeAt(0))]));
+    const canvas = new OffscreenCanvas(image.width, image.height).getContext("2d");
+    canvas.drawImage(image, 0, 0);
+    return new Uint32Array(canvas.getImageData(0, 0, image.width, image.height).data.buffer).includes(0xffff00ff);
+  }, (await page.screenshot({ mask, maskColor: "#000" })).toString("base64"));
+  assert.deepEqual([await hasCover([]), await hasCover([anna.shown.locator(".mail-frame")])], [true, false]);
   assert.deepEqual([heard, await page.evaluate(() => globalThis.hacked), anna.context.pages().length], [0, undefined, 1]);
 });
 

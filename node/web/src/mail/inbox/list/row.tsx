@@ -75,6 +75,7 @@ export const RowView = memo(function RowView(props: Props) {
         <div>
           {props.isAnswered && <Icon name="reply" size={14} />}
           <bdi className="mail-row-subject">{snippet?.subject ? marked(snippet.subject) : subject}</bdi>
+          <span className="mail-row-gap" />
           {props.hasAttachment && <Icon name="clip" size={15} />}
           {props.folder && <bdi className="mail-chip">{props.folder}</bdi>}
         </div>
