@@ -283,6 +283,11 @@ fn mail_is_read_sorted_and_found_in_the_webmail() -> Result<()> {
 }
 
 #[test]
+fn mail_is_written_in_the_webmail_and_no_draft_is_lost() -> Result<()> {
+    in_the_webmail("webmail-compose.test.js")
+}
+
+#[test]
 fn mail_of_strangers_is_shown_well_and_does_no_harm() -> Result<()> {
     in_the_webmail("webmail-strangers.test.js")
 }

@@ -199,6 +199,11 @@ impl Authenticator {
         Terms::of(&*self.inner.people, domain, computer)
     }
 
+    /// Whether the access rules let somebody who has signed on to one service use another from there.
+    pub fn is_allowed(&self, account: AccountId, origin: &Origin) -> bool {
+        self.inner.admission.allow_here(account, origin).is_ok()
+    }
+
     /// Watches over a session of a protocol that keeps connections open.
     pub fn watch(&self, identity: &Identity, origin: &Origin) -> Standing {
         self.inner.leavers.watch(identity.grant.clone(), origin.service, origin.address)

@@ -13,7 +13,7 @@ use std::{sync::Arc, time::Duration};
 
 use cluster::Cluster;
 use posthouse_cluster::{Environment, GroupId, NodeId, Timestamp};
-use posthouse_directory::{AccountId, Deputy, key};
+use posthouse_directory::{AccountId, Change, Deputy, Space, key};
 use posthouse_filter::rules::sending::set_locked;
 use posthouse_smtp::{
     Context, Resolver, SenderContext, history::What, message::date_time, run_sender,
@@ -91,6 +91,7 @@ async fn a_message_waits_for_colleagues_and_strangers_alike_and_is_dated_when_it
     site.change(set_locked(AccountId(held.owner.0), true, held.send_at)).await;
     site.pass(10 * DAY);
     site.wait_for_event("anna@example.test", |event| event.what == What::Discarded).await;
+    assert!(site.inbox("anna").await[1].contains("Subject: A waiting message was not sent"));
     let all = site.stores.submissions(held.owner, Some(4), false).await.unwrap().all;
     assert_eq!((all[0].1.status, site.inbox("ben").await.len()), (UndoStatus::Cancelled, 1));
 }
@@ -119,6 +120,11 @@ async fn it_is_checked_as_that_of_a_mail_program() {
     assert!(matches!(refused(odd).await, Unsent::Parameter(_)));
     let with_nul = Letter { message: format!("{TEXT}\0").into(), ..good.clone() };
     assert!(matches!(refused(with_nul).await, Unsent::Malformed(_)));
+    let rule = r#"{"name": "office", "services": ["smtp"], "networks": ["127.0.0.0/8"]}"#;
+    let (space, value) = (Space::AccessRule, Some(rule.to_owned()));
+    site.change(Change::PutDocument { space, key: vec![1; 16], value }).await;
+    let abroad = refused(Letter { client: [192, 0, 2, 1].into(), ..good.clone() }).await;
+    assert!(matches!(&abroad, Unsent::Forbidden(why) if why.contains("network")), "{abroad:?}");
     let largest = 1 << 20;
     site.set(key::SMTP_MAX_MESSAGE, &largest.to_string()).await;
     let large = Letter { message: TEXT.repeat(20_000).into(), ..good.clone() };

@@ -385,7 +385,8 @@ pub(crate) fn totals(db: &Connection) -> Result<crate::Totals, MachineError> {
     let sql = "SELECT count(*), coalesce(sum(used_bytes), 0) FROM mailboxes";
     (totals.mailboxes, totals.bytes) =
         cached(db, sql)?.query_row([], |row| Ok((unsigned(row.get(0)?), unsigned(row.get(1)?))))?;
-    totals.spooled =
-        cached(db, "SELECT count(*) FROM spool")?.query_row([], |row| Ok(unsigned(row.get(0)?)))?;
+    // a store that holds messages for later is not empty, wherever their senders have moved
+    let sql = "SELECT (SELECT count(*) FROM spool) + count(*) FROM submissions WHERE status = 0";
+    totals.spooled = cached(db, sql)?.query_row([], |row| Ok(unsigned(row.get(0)?)))?;
     Ok(totals)
 }

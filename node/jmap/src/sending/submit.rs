@@ -3,10 +3,11 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use axum::body::Bytes;
+use posthouse_directory::Access;
 use posthouse_message::{Structure, decode_words};
 use posthouse_store::{
-    Holding, Letter, MailboxId, Part, Refusal, Request, Response, Submission, SubmissionChange,
-    Submissions, UndoStatus, Unsent,
+    Email, FolderId, FolderUse, Holding, Letter, MailboxId, Part, Refusal, Request, Response,
+    Submission, SubmissionChange, Submissions, UndoStatus, Unsent,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -49,9 +50,7 @@ pub(super) async fn set(call: &mut Call, all: Object) -> Answer {
     for (name, new) in &set.create {
         let reference = format!("#{name}");
         let patch = patches.get(&reference);
-        let is_filed =
-            patch.is_some_and(|patch| patch.keys().any(|key| key.starts_with("mailboxIds")));
-        let outcome = create(call, new, is_filed).await.map(|(taken, note)| {
+        let outcome = create(call, new, patch).await.map(|(taken, note)| {
             call.created.insert(name.clone(), submission::id_of(&taken));
             let mut record = submission::record(&taken, &note);
             record.as_object_mut().into_iter().for_each(|all| {
@@ -145,8 +144,12 @@ fn key(call: &Call, email: &str, identity: &str, envelope: Option<&Envelope>) ->
     u128::from_be_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
 }
 
-/// `is_filed`: the client moves the email afterwards.
-async fn create(call: &Call, new: &Object, is_filed: bool) -> Result<(Submission, Note), SetError> {
+/// `patch`: what the client does to the email afterwards.
+async fn create(
+    call: &Call,
+    new: &Object,
+    patch: Option<&Object>,
+) -> Result<(Submission, Note), SetError> {
     let (context, viewer) = (&call.context, &call.viewer);
     only(&["identityId", "emailId", "envelope"], new)?;
     let (identity, email) =
@@ -171,7 +174,8 @@ async fn create(call: &Call, new: &Object, is_filed: bool) -> Result<(Submission
     let writer = identity::find(call, identity);
     let writer =
         writer.ok_or_else(|| SetError::invalid("identityId", "there is no such identity"))?;
-    let (thread, structure, message) = load(call, email).await?;
+    let (found, structure, message) = load(call, email).await?;
+    let is_filed = is_filed(call, found.folder, patch).await?;
     if let Some(most) =
         max_attachments(context, viewer).filter(|most| attached(&structure.root) > *most)
     {
@@ -189,7 +193,7 @@ async fn create(call: &Call, new: &Object, is_filed: bool) -> Result<(Submission
         account: call.account.id(),
         identity: identity.to_owned(),
         email: email.to_owned(),
-        thread,
+        thread: ids::thread(found.thread),
         subject: subject.chars().take(MAX_SUBJECT).collect(),
         envelope,
     };
@@ -217,15 +221,33 @@ async fn create(call: &Call, new: &Object, is_filed: bool) -> Result<(Submission
     }
 }
 
-/// Thread, structure and bytes of an email.
-async fn load(call: &Call, id: &str) -> Result<(String, Structure, Bytes), SetError> {
+/// Whether a patch moves an email from this folder among the sent mail of somebody else, and may.
+async fn is_filed(call: &Call, from: FolderId, patch: Option<&Object>) -> Result<bool, SetError> {
+    let Some(patch) = patch.filter(|_| !call.account.is_own()) else { return Ok(false) };
+    let mut record = Object::from_iter([
+        ("mailboxIds".to_owned(), json!({ ids::folder(from): true })),
+        ("keywords".to_owned(), json!({})),
+    ]);
+    let may_write = |folder| call.account.access(folder) >= Some(Access::Write);
+    if crate::codec::patch(&mut record, patch).is_err() || record.len() > 2 || !may_write(from) {
+        return Ok(false);
+    }
+    let folders = Mail::of(call).await?.emails.folders().await?.value;
+    let mut sent =
+        folders.iter().map(|one| &one.folder).filter(|one| one.purpose == FolderUse::Sent);
+    let goes_there = |id| record.get("mailboxIds") == Some(&json!({ ids::folder(id): true }));
+    Ok(sent.any(|folder| may_write(folder.id) && goes_there(folder.id)))
+}
+
+/// An email with its structure and its bytes.
+async fn load(call: &Call, id: &str) -> Result<(Email, Structure, Bytes), SetError> {
     let missing = || SetError::invalid("emailId", "there is no such email");
     let mail = Mail::of(call).await?;
     let email = mail.email(id).await?.ok_or_else(missing)?;
     let message = mail.bytes(&email).await?.ok_or_else(missing)?;
     let read = call.context.env.blocking(move || (Structure::parse(&message), message)).await;
     let (structure, message) = read.map_err(|why| SetError::new("serverUnavailable", why))?;
-    Ok((ids::thread(email.thread), structure, message))
+    Ok((email, structure, message))
 }
 
 /// Bytes of all that is not the text, as files.

@@ -25,6 +25,7 @@ impl PostOffice for Counter {
                 return Err(Unsent::Recipients(vec![(unknown.clone(), "no such mailbox".into())]));
             }
             assert_eq!(letter.from.parameters, []);
+            assert_eq!(letter.filed_in.is_some(), to[0].starts_with("filed@"));
             let id = DeliveryId(Environment::real().random.u128());
             let Outgoing { envelope, recipients, message, .. } =
                 Outgoing::new(id.0, &letter.from.address, &to, letter.message.to_vec());
@@ -188,6 +189,29 @@ async fn there_is_an_identity_for_each_address_that_one_may_write_as() {
     let shared =
         anna.call("Identity/get", json!({ "accountId": format!("a{}", info.0.simple()) })).await;
     assert_eq!(shared["list"], json!([all[2]]));
+
+    // the counter sees whether the shared mailbox needs a copy
+    site.make_mailbox(info, None).await;
+    let in_info = async |name: &str, mut arguments: Value| {
+        arguments["accountId"] = shared["accountId"].clone();
+        anna.call(name, arguments).await
+    };
+    let folders = in_info("Mailbox/get", json!({})).await["list"].take();
+    let folder = |role: &str| {
+        let found = folders.as_array().unwrap().iter().find(|one| one["role"] == role).unwrap();
+        json!({ found["id"].as_str().unwrap(): true })
+    };
+    for (to, role) in [("filed@far.test", "sent"), ("copied@far.test", "trash")] {
+        let draft = json!({ "mailboxIds": folder("drafts"), "to": [{ "email": to }] });
+        let email = in_info("Email/set", json!({ "create": { "d": draft } })).await;
+        let new = json!({ "identityId": all[2]["id"], "emailId": email["created"]["d"]["id"] });
+        let moved = json!({ "#s": { "mailboxIds": folder(role) } });
+        let set = json!({ "create": { "s": new }, "onSuccessUpdateEmail": moved });
+        assert_eq!(
+            in_info("EmailSubmission/set", set).await["created"]["s"]["undoStatus"],
+            "final"
+        );
+    }
 
     let id = &all[0]["id"];
     assert_eq!(

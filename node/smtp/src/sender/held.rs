@@ -3,11 +3,19 @@
 use posthouse_directory::AccountId;
 use posthouse_filter::rules::sending::is_locked;
 use posthouse_store::{
-    Deed, MailboxId, Request, Response, Store, Submission, SubmissionChange, WhichSubmissions,
+    Deed, LocalRecipient, MailboxId, Outgoing, Request, Response, Store, Submission,
+    SubmissionChange, WhichSubmissions,
 };
 
-use super::SenderContext;
-use crate::history::Event;
+use super::{
+    SenderContext,
+    local::{PATIENCE, derived},
+};
+use crate::{
+    codec::Address,
+    history::Event,
+    message::{date_time, notice},
+};
 
 impl SenderContext {
     /// What fails is due again in the next round, for whoever leads then.
@@ -21,6 +29,7 @@ impl SenderContext {
         for held in due {
             let hindrance = self.hindrance(AccountId(held.owner.0));
             let change = match hindrance {
+                Some(_) if !self.tell_unsent(&held).await => continue,
                 Some(_) => SubmissionChange::Cancel(held.id),
                 None => SubmissionChange::Release(held.id),
             };
@@ -44,6 +53,27 @@ impl SenderContext {
             return Some("it was held, and its sender's account is disabled or removed");
         }
         is_locked(&self.directory, owner).then_some("it was held, and its sender is locked")
+    }
+
+    /// It stands among its owner's sent mail. Before it is cancelled, and once however often that is tried; false if it must be again.
+    async fn tell_unsent(&self, held: &Submission) -> bool {
+        let delivery = derived(&format!("{:032x} unsent", held.id.0));
+        let from = Address::postmaster(&self.directory.cluster_name()).to_string();
+        let text = format!(
+            "Your message that was to go on {} was sent to nobody: by then your account was disabled or locked for sending.\n\n\
+             It is still among your sent mail. Send it again when your administrator has opened the account.\n",
+            date_time(held.send_at)
+        );
+        let stamp = (self.host.as_str(), delivery.0, self.env.clock.now());
+        let message = notice(stamp, (&from, &held.sender), "A waiting message was not sent", &text);
+        let Outgoing { envelope, message, .. } = Outgoing::new(delivery.0, "", &[], message);
+        let local = vec![LocalRecipient { mailbox: held.owner, address: held.sender.clone() }];
+        let request =
+            Request::DeliverOnce { delivery, envelope, local, relay: Vec::new(), message };
+        match self.stores.patient(PATIENCE).request(request).await {
+            Ok(Response::Refused(refusal)) => !refusal.is_passing(),
+            answer => answer.is_ok(),
+        }
     }
 
     /// Tells the members of a shared mailbox who has sent it. Nobody waits for that.

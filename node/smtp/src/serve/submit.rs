@@ -1,6 +1,7 @@
 //! Mail that users hand in by other protocols. It takes the way of submission, and may be held for all its recipients alike.
 
 use futures_util::future::BoxFuture;
+use posthouse_auth::{Origin, Service};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, key};
 use posthouse_message::Header;
@@ -61,6 +62,11 @@ impl Context {
         let Letter { holding, acting, client, from, to, message, filed_in } = letter;
         let account = self.directory.account(AccountId(holding.owner.0));
         let account = account.ok_or_else(|| Unsent::Forbidden(text(&Reply::AccountOver.into())))?;
+        if !self.auth.is_allowed(account.id, &Origin::new(Service::Submission, client)) {
+            tracing::info!(target: "security", user = ?account.name, from = %client, "an access rule forbids sending");
+            let why = "a rule of your administrator does not let you send mail from this network";
+            return Err(Unsent::Forbidden(why.to_owned()));
+        }
         let user = self.user(&account, acting.map(|person| AccountId(person.0)));
         let peer =
             Peer { address: client, local: None, helo: String::new(), extended: true, tls: None };

@@ -57,6 +57,7 @@ fn what_is_held_enters_the_spool_at_its_time_as_if_it_were_accepted_then() {
     let mut bench = Bench::with_ada();
     let then = bench.now.0 + 30 * DAY;
     assert_eq!(bench.submit(add(1, 7, &[], Some(then))), Ok((1, Pending)));
+    assert_eq!(crate::read::totals(&bench.reader).unwrap().spooled, 1);
     bench.done(Request::SpoolRetry { id: None });
     assert_eq!(bench.queued(), []);
     assert_eq!(bench.submitted(WhichSubmissions::Due(Timestamp(then - 1))), []);

@@ -215,6 +215,7 @@ impl Clients {
             13 => Ask::Meet(self.ledger.meetings.next(Deed::CallOff, self.serial)),
             14 => Ask::File(self.serial),
             15 => Ask::Emails,
+            16 => Ask::Meet(self.ledger.meetings.next(Deed::Write, self.serial)),
             _ => Ask::Get,
         }
     }

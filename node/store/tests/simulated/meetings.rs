@@ -1,11 +1,13 @@
-//! Events with a guest: stored, given another name and called off. Nobody empties the spool here, so it has all that went out.
+//! Events with a guest: stored, given another name and called off. Nobody empties the spool here, so it has all that went out, and
+//! the letters that were held and not called back.
 
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use posthouse_cluster::Timestamp;
 use posthouse_store::{
-    BodyHash, DeviceId, Facts, FolderId, Message, ObjectChange, ObjectKind, Only, Outgoing,
-    Request, Response, SpoolId, Stores, Which,
+    BodyHash, DeviceId, Facts, FolderId, Holding, Message, ObjectChange, ObjectKind, Only,
+    Outgoing, Refusal, Request, Response, SpoolId, Stores, SubmissionChange, Which,
 };
 
 use super::cluster::SORTED;
@@ -16,6 +18,8 @@ pub(crate) enum Deed {
     Invite,
     Rename,
     CallOff,
+    /// A letter is held. An even one is let go and an odd one called back, and then the other is tried.
+    Write,
 }
 
 /// Every third one is longer than what travels within the log.
@@ -58,6 +62,7 @@ pub(crate) async fn perform(stores: &Stores, deed: Deed, number: u64) -> Option<
             only: Only::Always,
             mail: mail("invitation", 1),
         },
+        Deed::Write => return write(stores, number).await,
         Deed::Rename => {
             let new_name = format!("{number} renamed");
             ObjectChange::Move { folder, name, to: folder, new_name, replace: false, only }
@@ -66,6 +71,28 @@ pub(crate) async fn perform(stores: &Stores, deed: Deed, number: u64) -> Option<
     };
     let answer = stores.request(Request::ChangeObjects { mailbox: SORTED, change }).await;
     matches!(answer, Ok(Response::Stored { .. } | Response::Done)).then_some(())
+}
+
+async fn write(stores: &Stores, number: u64) -> Option<()> {
+    let (key, to) = (3 << 64 | u128::from(number), ["guest@far.test".to_owned()]);
+    let Outgoing { delivery: id, envelope, recipients, message } =
+        Outgoing::new(key, "from@example.test", &to, text("letter", number));
+    let (known, until, note) = (Vec::new(), Some(Timestamp(0)), String::new());
+    let holding = Box::new(Holding { owner: SORTED, key, known, until, note });
+    let deed = String::new();
+    let add = SubmissionChange::Add { id, holding, deed, envelope, recipients, message };
+    let mut ends = [SubmissionChange::Release(id), SubmissionChange::Cancel(id)];
+    ends.rotate_left((number % 2) as usize);
+    for change in [add].into_iter().chain(ends) {
+        let answer = stores.request_in(super::cluster::STORE, Request::ChangeSubmission(change));
+        if !matches!(
+            answer.await,
+            Ok(Response::Submissions(_) | Response::Refused(Refusal::Changed))
+        ) {
+            return None;
+        }
+    }
+    Some(())
 }
 
 /// What a node shows.
@@ -109,10 +136,11 @@ impl Meetings {
             [Deed::Rename, Deed::CallOff].iter().all(|deed| !self.tried.contains(&(*deed, *number)))
         };
         // even ones are sent again and again, and an early try may still be on its way
-        let mut once =
-            self.acknowledged.iter().map(|(_, number)| *number).filter(|number| number % 2 == 1);
+        let events = self.acknowledged.iter().filter(|(deed, _)| *deed != Deed::Write);
+        let mut once = events.map(|(_, number)| *number).filter(|number| number % 2 == 1);
         let stored = once.find(is_alone);
         let next = match stored {
+            _ if deed == Deed::Write => (deed, number),
             Some(stored) if deed != Deed::Invite => (deed, stored),
             _ => (Deed::Invite, number),
         };
@@ -143,6 +171,15 @@ impl Meetings {
                 ));
             }
             known = (known.0 + names.len(), known.1 + invited + off);
+        }
+        for written @ (_, number) in self.tried.iter().filter(|(deed, _)| *deed == Deed::Write) {
+            let letter = hash("letter", *number);
+            let sent = shown.sent.iter().filter(|hash| **hash == letter).count();
+            let most = usize::from(number.is_multiple_of(2));
+            if sent > most || (self.acknowledged.contains(written) && sent < most) {
+                return Err(format!("letter {number} went {sent} times"));
+            }
+            known.1 += sent;
         }
         match known == (shown.events.len(), shown.sent.len()) {
             true => Ok(()),

@@ -21,7 +21,7 @@ export const escaped = (text: string) => text.replace(/[&<>"]/g, (sign) => `&#${
 function disarmed(html: string): string {
   return html
     .replace(/<style\b[^]*?(<\/style\s*>|$)|<(link|base|meta)\b[^<>]*>/gi, "")
-    .replace(/<[a-z](?:"[^"]*"|'[^']*'|[^<>"'])*>/gi, (tag) => tag.replace(/"[^"]*"|'[^']*'|\bstyle(?=\s*=)/gi, (word) => (/^["']/.test(word) ? word : "data-style")));
+    .replace(/<[a-z](?:"[^"]*"|'[^']*'|[^<>"'])*>/gi, (tag) => tag.replace(/"[^"]*"|'[^']*'|(?<=[\s"'/])(?:style|on[a-z]+)(?=\s*=)/gi, (word) => (/^["']/.test(word) ? word : `data-${word}`)));
 }
 
 function setStyles(fragment: DocumentFragment) {
@@ -44,7 +44,7 @@ export const loadSanitiser = async () => void (purify ??= (await import("dompuri
 
 /** Harmless, in a document that loads nothing. Pictures of other servers are not shown, and keep their address in `data-src`. */
 export function cleaned(html: string): DocumentFragment {
-  const options = { ALLOWED_TAGS, ALLOWED_ATTR, ALLOW_DATA_ATTR: false, ALLOW_ARIA_ATTR: false };
+  const options = { ALLOWED_TAGS, ALLOWED_ATTR, ADD_URI_SAFE_ATTR: ["data-style", "data-cid"], ALLOW_DATA_ATTR: false, ALLOW_ARIA_ATTR: false };
   const fragment = purify!.sanitize(disarmed(html), { ...options, RETURN_DOM_FRAGMENT: true }) ?? new DocumentFragment();
   setStyles(fragment);
   for (const picture of fragment.querySelectorAll("img")) {

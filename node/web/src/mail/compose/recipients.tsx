@@ -3,7 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { type KeyboardEvent, type ReactNode, useEffect, useId, useRef, useState } from "react";
 
 import { t } from "../../shared/language";
-import { from, type Got, settled } from "../jmap/client";
+import { calls, from, type Got } from "../jmap/client";
 import { Avatar } from "../shell/avatar";
 import { Icon } from "../shell/icon";
 import { distinct, isAddress, isSame, readAddresses, written } from "./addresses";
@@ -14,14 +14,14 @@ const MOST = 8;
 interface Card { name?: { full?: string; components?: { value: string }[] }; emails?: Record<string, { address: string }> }
 
 async function matching(text: string, signal: AbortSignal): Promise<Address[]> {
-  const [, cards, , people] = (await settled([
-    ["ContactCard/query", { filter: { text }, limit: MOST }],
-    ["ContactCard/get", { "#ids": from(0, "ContactCard/query", "/ids"), properties: ["name", "emails"] }],
-    ["Principal/query", { filter: { text }, limit: MOST }],
-    ["Principal/get", { "#ids": from(2, "Principal/query", "/ids"), properties: ["name", "email"] }],
-  ], { signal })) as [unknown, Partial<Got<Card>>, unknown, Partial<Got<Address>>];
+  // one may fail without the other
+  const among = <T,>(type: string, properties: string[]) => calls<[unknown, Got<T>]>([
+    [`${type}/query`, { filter: { text }, limit: MOST }],
+    [`${type}/get`, { "#ids": from(0, `${type}/query`, "/ids"), properties }],
+  ], { signal }).then(([, { list }]) => list, (): T[] => []);
+  const [people, cards] = await Promise.all([among<Address>("Principal", ["name", "email"]), among<Card>("ContactCard", ["name", "emails"])]);
   const ofCard = ({ name, emails }: Card) => Object.values(emails ?? {}).map(({ address }) => ({ name: name?.full ?? name?.components?.map(({ value }) => value).join(" "), email: address }));
-  const all = [...(people.list ?? []).map(({ name, email }) => ({ name, email })), ...(cards.list ?? []).flatMap(ofCard)].filter(({ email }) => email);
+  const all = [...people.map(({ name, email }) => ({ name, email })), ...cards.flatMap(ofCard)].filter(({ email }) => email);
   const begins = (one: Address) => Number(` ${one.name} ${one.email}`.toLowerCase().includes(` ${text.toLowerCase()}`));
   return distinct(all).sort((one, other) => begins(other) - begins(one));
 }

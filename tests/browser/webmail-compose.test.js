@@ -1,0 +1,305 @@
+// Writing: what is typed is never lost, what is quoted keeps its look, and what is sent goes once.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+
+import { assertAccessible, assertFits, DESK, finish, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+
+const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
+const API = `${URL}/jmap/api`;
+const headers = { "x-posthouse-request": "1" };
+const USING = ["core", "mail", "submission"].map((name) => `urn:ietf:params:jmap:${name}`).concat("urn:posthouse:jmap");
+
+let browser, anna, bob, page, editor, picture;
+
+async function call(who, name, args) {
+  const answer = await who.context.request.post(API, { headers, data: { using: USING, methodCalls: [[name, { accountId: "me", ...args }, "0"]] } });
+  const [kind, result] = (await answer.json()).methodResponses[0];
+  assert.ok(kind !== "error" && !result.notCreated && !result.notUpdated, JSON.stringify(result));
+  return result;
+}
+
+const folder = async (who, role) => (await call(who, "Mailbox/get", {})).list.find((one) => one.role === role).id;
+
+/** The messages of a folder that have this in their subject. */
+async function mail(who, role, subject) {
+  const { ids } = await call(who, "Email/query", { filter: { inMailbox: await folder(who, role) } });
+  const properties = "blobId subject from to cc bcc sentAt keywords inReplyTo attachments bodyValues textBody htmlBody".split(" ");
+  const { list } = await call(who, "Email/get", { ids, properties, fetchAllBodyValues: true });
+  const value = (one, parts) => parts.map(({ partId }) => one.bodyValues[partId]?.value).join("");
+  return list.filter((one) => one.subject?.includes(subject)).map((one) => ({ ...one, text: value(one, one.textBody), html: value(one, one.htmlBody) }));
+}
+
+async function until(look) {
+  for (const deadline = Date.now() + 30_000; ; await new Promise((resolve) => setTimeout(resolve, 100))) {
+    const found = await look();
+    if (found) return found;
+    assert.ok(Date.now() < deadline, `never: ${look}`);
+  }
+}
+
+const arrived = (subject) => until(async () => (await mail(bob, "inbox", subject))[0]);
+const emails = (people) => (people ?? []).map(({ email }) => email);
+const button = (name) => editor.getByRole("button", { name, exact: true });
+const field = (name) => editor.getByRole("combobox", { name, exact: true });
+const text = () => editor.getByRole("textbox", { name: "Message" });
+const saved = () => editor.getByText("Saved", { exact: true }).waitFor();
+const gone = () => editor.waitFor({ state: "detached" });
+
+async function submissions(subject) {
+  return (await call(anna, "EmailSubmission/get", { properties: ["subject", "undoStatus", "sendAt"] })).list.filter((one) => one.subject.includes(subject));
+}
+
+async function home(path = "/") {
+  await page.goto(URL + path);
+  await page.getByRole("navigation", { name: "Areas" }).waitFor();
+}
+
+async function write(subject, words, to = "bob@example.test") {
+  await page.keyboard.press("c");
+  await field("To").fill(to);
+  await editor.getByLabel("Subject").fill(subject);
+  await text().focus();
+  await page.keyboard.type(words);
+}
+
+const paste = (target, { html, plain, file }) => target.evaluate((element, [html, plain, file]) => {
+  const clipboardData = new DataTransfer();
+  if (html) clipboardData.setData("text/html", html);
+  if (plain) clipboardData.setData("text/plain", plain);
+  if (file) clipboardData.items.add(new File([Uint8Array.from(file)], "chart.png", { type: "image/png" }));
+  element.dispatchEvent(new ClipboardEvent("paste", { clipboardData, bubbles: true, cancelable: true }));
+}, [html, plain, file && [...file]]);
+
+async function attach(name, buffer) {
+  const [chooser] = await Promise.all([page.waitForEvent("filechooser"), button("Attach files").click()]);
+  await chooser.setFiles({ name, mimeType: "application/pdf", buffer });
+}
+
+/** The node does what the next request with this in it asks for, and its answer is lost. */
+function loseAnswerTo(part) {
+  return new Promise((lost) => void page.route(API, async function lose(route) {
+    if (!route.request().postData().includes(part)) return route.fallback();
+    await route.fetch({ headers: await route.request().allHeaders() });
+    await route.abort();
+    await page.unroute(API, lose);
+    lost();
+  }));
+}
+
+before(async () => {
+  browser = await launch();
+  [anna, bob] = [await open(browser, URL), await open(browser, URL)];
+  for (const [name, who] of [["bob", bob], ["anna", anna]]) {
+    await signOn(who.page, URL, name, need("POSTHOUSE_PASSWORD"));
+    await who.page.getByRole("navigation", { name: "Areas" }).waitFor();
+  }
+  picture = await bob.page.screenshot({ clip: { x: 0, y: 0, width: 200, height: 56 } });
+  await bob.page.close();
+  page = anna.page;
+  page.on("dialog", (dialog) => void dialog.accept());
+  editor = page.locator(".compose");
+  await call(anna, "Preferences/set", { update: { singleton: { undoSeconds: 0 } } });
+});
+after(async () => {
+  // these were caused on purpose
+  anna.complaints = anna.complaints.filter((one) => !/Failed to load resource: (net::|.* 500)/.test(one));
+  try { await finish(anna); } finally { await browser?.close(); }
+});
+
+test("a signature keeps its colours, and a message is written and sent by keyboard", async () => {
+  await home("/settings/senders");
+  await page.getByRole("button", { name: /^Change Anna/ }).click();
+  const signature = page.getByRole("textbox", { name: "Signature" });
+  await signature.focus();
+  await paste(signature, { html: '<style>b { color: red }</style><b style="letter-spacing: 1px">Anna Example</b> · Sales<img src="x" onerror="alert(1)">' });
+  await signature.getByText("Sales").waitFor();
+  await assertAccessible(page);
+  await page.getByRole("button", { name: "Save" }).click();
+  await signature.waitFor({ state: "detached" });
+
+  await home();
+  await page.keyboard.press("c");
+  await field("To").pressSequentially("bo");
+  await editor.getByRole("option", { name: /Bob Example/ }).waitFor();
+  await assertAccessible(page);
+  await page.keyboard.press("Enter");
+  await paste(field("To"), { plain: 'Example, Chen <chen@example.test>; "Bob" <BOB@example.test>\nnobody@example.test' });
+  assert.deepEqual(await editor.locator(".compose-chip").allInnerTexts(), ["Bob Example bob@example.test", "Example, Chen chen@example.test", "nobody@example.test"]);
+  await editor.getByLabel("Subject").fill("Figures for March");
+  await page.keyboard.press("Tab");
+  await page.keyboard.type("Hello Bob,\nthe figures are attached. ");
+  await page.keyboard.press("Control+b");
+  await page.keyboard.type("Good news.\n");
+  await paste(text(), { file: picture });
+  await text().locator("img[data-cid]").waitFor();
+  await page.keyboard.press("Control+Enter");
+  await editor.getByRole("alertdialog", { name: /no file is attached/ }).waitFor();
+  await page.keyboard.press("Enter");
+  await page.evaluate(() => {
+    const dataTransfer = new DataTransfer();
+    dataTransfer.items.add(new File(Array(40).fill(new Blob([new Uint8Array(1 << 20)])), "too large.pdf"));
+    document.querySelector("main").dispatchEvent(new DragEvent("drop", { dataTransfer, bubbles: true, cancelable: true }));
+  });
+  await editor.getByRole("alert").getByText(/too large.pdf is too large.* MB/).waitFor();
+  await attach("March.pdf", Buffer.from("%PDF-1.4 figures"));
+  await saved();
+  await shot(page, "webmail-writing");
+  await page.emulateMedia({ colorScheme: "dark" });
+  await page.setViewportSize(PHONE);
+  await assertFits(page);
+  await assertAccessible(page);
+  await shot(page, "webmail-writing-phone");
+  await page.emulateMedia({ colorScheme: "light" });
+  await page.setViewportSize(DESK);
+  await text().press("Control+Enter");
+  await editor.getByRole("alert").getByText(/Nothing was sent.*nobody@example.test/).waitFor();
+  await button("Remove nobody@example.test").click();
+  await text().press("Control+Enter");
+  await gone();
+
+  const got = await arrived("Figures for March");
+  assert.deepEqual(emails(got.to), ["bob@example.test", "chen@example.test"]);
+  assert.match(got.text, /^Hello Bob,\r?\nthe figures are attached. Good news./);
+  assert.match(got.html, /^<div dir="auto">Hello Bob,.*<b>Good news.*letter-spacing: 1px.*Anna Example/s);
+  assert.doesNotMatch(got.html, /onerror|data:|<style/);
+  const inline = got.attachments.find(({ name }) => name === "chart.png");
+  assert.ok(got.html.includes(`src="cid:${inline.cid}"`) && inline.size === picture.length, got.html);
+  assert.deepEqual(got.attachments.map(({ name }) => name).sort(), ["March.pdf", "chart.png"]);
+  assert.deepEqual([(await mail(anna, "drafts", "Figures")).length, (await mail(anna, "sent", "Figures")).length], [0, 1]);
+});
+
+test("an answer keeps the look and the pictures of what it quotes, and a forward its files", async () => {
+  const upload = async (data) => (await (await anna.context.request.post(`${URL}/jmap/upload/me`, { headers, data })).json()).blobId;
+  const html = '<table><tr><td style="background-color: #123456; padding: 7px">Offer</td></tr></table><img src="cid:logo@x"><img src="https://far.test/t.png">';
+  const offer = {
+    mailboxIds: { [await folder(anna, "inbox")]: true }, subject: "Spring offer", messageId: ["offer@example.test"],
+    from: [{ name: "Bob", email: "bob@example.test" }], to: [{ email: "anna@example.test" }], cc: [{ email: "chen@example.test" }],
+    htmlBody: [{ partId: "1", type: "text/html" }], bodyValues: { 1: { value: html } },
+    attachments: [
+      { blobId: await upload(picture), type: "application/octet-stream", cid: "logo@x", name: "logo" },
+      { blobId: await upload(Buffer.from("prices")), type: "application/pdf", cid: "unnamed@x", name: "prices.pdf" },
+    ],
+  };
+  await call(anna, "Email/set", { create: { offer } });
+  await home();
+  await page.getByRole("grid").getByText("Spring offer").click();
+  await page.getByRole("heading", { name: "Spring offer" }).waitFor();
+  await page.locator("iframe").waitFor();
+  await page.keyboard.press("a");
+  const cell = text().getByRole("cell");
+  assert.equal(await cell.evaluate((cell) => getComputedStyle(cell).backgroundColor), "rgb(18, 52, 86)");
+  await text().locator('img[src^="data:"]').waitFor();
+  await page.keyboard.type("No");
+  await page.keyboard.press("Control+z");
+  await page.keyboard.type("שלום");
+  assert.equal(await text().locator("div").first().evaluate((line) => getComputedStyle(line).direction), "rtl");
+  await page.keyboard.press("Control+Enter");
+  await gone();
+  const answer = await arrived("Re: Spring offer");
+  assert.deepEqual([emails(answer.to), emails(answer.cc), answer.inReplyTo], [["bob@example.test"], ["chen@example.test"], ["offer@example.test"]]);
+  assert.match(answer.html, /שלום.*<blockquote[^>]*type="cite".*rgb\(18, 52, 86\); padding: 7px.*src="cid:logo@x".*src="https:\/\/far.test\/t.png"/s);
+  assert.match(answer.text, /^שלום.*Bob <bob@example.test> wrote:\r?\n> Offer/s);
+  assert.deepEqual(answer.attachments.map(({ cid }) => cid), ["logo@x"]);
+  await until(async () => (await mail(anna, "inbox", "Spring offer"))[0].keywords.$answered);
+
+  await call(anna, "Email/set", { create: { offer: { ...offer, subject: "Autumn offer", messageId: ["autumn@example.test"] } } });
+  await home();
+  await page.getByRole("grid").getByText("Autumn offer").click();
+  await page.locator("iframe").waitFor();
+  await page.keyboard.press("f");
+  await field("To").fill("bob@example.test ");
+  await field("To").press("Enter");
+  await page.keyboard.press("Control+s");
+  await saved();
+  await page.keyboard.press("Control+Enter");
+  await gone();
+  assert.deepEqual((await arrived("Fwd: Autumn offer")).attachments.map(({ name, size }) => [name, size]).sort(), [["logo", picture.length], ["prices.pdf", 6]]);
+});
+
+test("a draft outlasts a reload and a node that fails, is there once, and can be sent later on", async () => {
+  await home();
+  let status = 500;
+  await page.route(API, (route) => (status && route.request().postData().includes("Email/set") ? route.fulfill({ status }) : route.fallback()));
+  await write("Plan", "First thought.");
+  for (const [name, address] of [["Cc", "chen@example.test"], ["Bcc", "admin@example.test"]]) {
+    await button(name).click();
+    await field(name).fill(address);
+  }
+  await attach("plan.pdf", Buffer.from("the plan"));
+  await text().press("Control+s");
+  await editor.getByText("Kept in this browser").waitFor();
+  await page.reload();
+  await text().getByText("First thought.").waitFor();
+  assert.deepEqual(await editor.locator(".compose-chip").allInnerTexts(), ["bob@example.test", "chen@example.test", "admin@example.test"]);
+  assert.deepEqual(await mail(anna, "drafts", "Plan"), []);
+
+  status = 401;
+  await page.getByLabel("Password", { exact: true }).fill(need("POSTHOUSE_PASSWORD"));
+  status = 0;
+  const lost = loseAnswerTo('"create":{"draft"');
+  await page.keyboard.press("Enter");
+  await lost;
+  await saved();
+  await anna.context.setOffline(true);
+  await text().getByText("First thought.").click();
+  await page.keyboard.press("End");
+  await page.keyboard.type(" Second thought.");
+  await page.keyboard.press("Control+s");
+  await editor.getByText("Kept in this browser").waitFor();
+  await page.keyboard.press("Escape");
+  await gone();
+  await anna.context.setOffline(false);
+  await until(async () => {
+    const all = await mail(anna, "drafts", "Plan");
+    return all.length === 1 && all[0].text.includes("Second thought.");
+  });
+
+  await home("/mail/drafts");
+  const [{ id }] = await mail(anna, "drafts", "Plan");
+  await page.getByText("Plan", { exact: true }).first().click();
+  await text().getByText("Second thought.").waitFor();
+  await text().press("Control+s");
+  await saved();
+  assert.equal((await mail(anna, "drafts", "Plan"))[0].id, id, "saved without a change");
+  const unanswered = loseAnswerTo("EmailSubmission/set");
+  await button("Send").click();
+  await unanswered;
+  await page.reload();
+  await until(() => page.evaluate(async () => (await navigator.locks.query()).held.every(({ name }) => !name.includes("draft"))));
+  const got = await arrived("Plan");
+  assert.deepEqual([emails(got.cc), got.bcc, got.attachments[0].size], [["chen@example.test"], null, 8]);
+  await gone();
+  assert.deepEqual([(await submissions("Plan")).length, emails((await mail(anna, "sent", "Plan"))[0].bcc)], [1, ["admin@example.test"]]);
+  await page.unrouteAll();
+});
+
+test("sending is undone before the draft opens, and a message waits for its time", async () => {
+  await call(anna, "Preferences/set", { update: { singleton: { undoSeconds: 30, plainText: true } } });
+  await home();
+  await write("Price", "It costs 10.");
+  await page.keyboard.press("Control+Enter");
+  await gone();
+  await page.getByRole("button", { name: "Undo" }).click();
+  await text().fill("It costs 100.");
+  assert.deepEqual((await submissions("Price")).map(({ undoStatus }) => undoStatus), ["canceled"]);
+  await button("Send later").click();
+  await page.getByRole("menuitem", { name: "Another time…" }).click();
+  const clock = new Date(Date.now() + 40 * 86_400_000).toLocaleDateString("sv-SE") + "T09:30";
+  await editor.getByLabel("When it goes").fill(clock);
+  await page.keyboard.press("Enter");
+  await gone();
+  const [, waiting] = await submissions("Price");
+  assert.deepEqual([waiting.undoStatus, Date.parse(waiting.sendAt)], ["pending", Date.parse(clock)]);
+  assert.deepEqual((await mail(anna, "sent", "Price")).map(({ text, sentAt }) => [text.trim(), Date.parse(sentAt)]), [["It costs 100.", Date.parse(clock)]]);
+
+  await call(anna, "Preferences/set", { update: { singleton: { undoSeconds: 0 } } });
+  await home("/settings/waiting");
+  await page.getByRole("button", { name: "Call back and edit" }).click();
+  await page.getByText("No message waits.").waitFor();
+  await text().fill("It costs 90.");
+  await page.keyboard.press("Control+Enter");
+  await gone();
+  await arrived("Price");
+  assert.deepEqual((await mail(bob, "inbox", "Price")).map(({ text }) => text.trim()), ["It costs 90."]);
+  assert.deepEqual(await mail(anna, "drafts", "Price"), []);
+});
