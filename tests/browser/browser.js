@@ -56,10 +56,10 @@ export async function open(browser, url, viewport = DESK, options = {}) {
   return watched(context, url);
 }
 
-/** The same in a browser of its own that has the tickets of this cache, and finds the host of `url` on this machine. */
+/** The same in a browser of its own that has the tickets of this cache. */
 export async function launchWithTicket(profile, cache, url, viewport) {
   const { hostname } = new URL(url);
-  const args = [...FLAGS, `--auth-server-allowlist=${hostname}`, "--disable-auth-negotiate-cname-lookup", `--host-resolver-rules=MAP ${hostname} 127.0.0.1`];
+  const args = [...FLAGS, `--auth-server-allowlist=${hostname}`];
   const options = { ignoreHTTPSErrors: true, viewport, locale: "en-GB", reducedMotion: "reduce", serviceWorkers: "block" };
   const env = { ...process.env, KRB5CCNAME: cache };
   return watched(await chromium.launchPersistentContext(profile, { executablePath: CHROMIUM, headless: true, args, env, ...options }), url);

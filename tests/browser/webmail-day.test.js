@@ -15,22 +15,22 @@ const TICKETS = JSON.parse(need("POSTHOUSE_TICKETS"));
 const USING = ["core", "mail"].map((name) => `urn:ietf:params:jmap:${name}`);
 
 let alice, bob, picture;
-/** Alice's way to the cluster: as a name in DNS does, it leads to another node when the first one is gone. */
-let aliceAt = NODES[0];
-const way = createServer((near) => {
-  const far = connect(aliceAt.port, "127.0.0.1");
-  for (const [one, other] of [[near, far], [far, near]]) one.on("error", () => other.destroy()).pipe(other);
-});
 
-async function person(name, port, viewport) {
+async function person(name, node, viewport) {
+  // as a name in DNS does, the way leads to another node when this one is gone
+  const way = createServer((near) => {
+    const far = connect(node.port, "127.0.0.1");
+    for (const [one, other] of [[near, far], [far, near]]) one.on("error", () => other.destroy()).pipe(other);
+  }).unref();
+  await new Promise((listens) => way.listen(0, HOST, listens));
   const profile = mkdtempSync(join(tmpdir(), "posthouse-profile-"));
   // without this the first challenge of a fresh profile fails: the library is loaded by it
   writeFileSync(join(profile, "Local State"), JSON.stringify({ net: { received_http_auth_negotiate_headers: true } }));
-  const url = `https://${HOST}:${port}`;
+  const url = `https://${HOST}:${way.address().port}`;
   const tab = await launchWithTicket(profile, TICKETS[name], url, viewport);
   const { page } = tab;
   const { keyboard } = page;
-  page.setDefaultTimeout(45_000);
+  page.setDefaultTimeout(30_000);
 
   /** Goes there by the Tab key. */
   async function reach(target) {
@@ -43,6 +43,7 @@ async function person(name, port, viewport) {
   const role = (kind, called, within = page) => within.getByRole(kind, { name: called, exact: typeof called === "string" });
   return {
     ...tab, url, profile, keyboard, reach, role,
+    turnTo: (other) => (node = other),
     editor: page.locator(".compose"),
     dialog: page.getByRole("dialog"),
     row: (called) => page.getByRole("grid").getByRole("row", { name: called }),
@@ -102,10 +103,21 @@ async function undoTime(who, keys) {
   await saved;
 }
 
+let hasFailed = false;
+
+/** Each builds on those before it, so the first that fails ends the day, and says what both saw. */
+const step = (name, play) => test(name, async (t) => {
+  if (hasFailed) return t.skip();
+  await play().catch(async (error) => {
+    hasFailed = true;
+    for (const who of [alice, bob]) t.diagnostic(`${who.complaints}\n${await who.page.locator("body").ariaSnapshot()}`);
+    throw error;
+  });
+});
+
 before(async () => {
-  await new Promise((listens) => way.listen(0, "127.0.0.1", listens));
-  alice = await person("alice", way.address().port, DESK);
-  bob = await person("bob", NODES[1].port, PHONE);
+  alice = await person("alice", NODES[0], DESK);
+  bob = await person("bob", NODES[1], PHONE);
 });
 after(async () => {
   try {
@@ -117,11 +129,10 @@ after(async () => {
       await who.context.close();
       rmSync(who.profile, { recursive: true, force: true });
     }
-    way.close().unref();
   }
 });
 
-test("both are signed on without typing", async () => {
+step("both are signed on without typing", async () => {
   for (const [who, name] of [[alice, "Alice Adler"], [bob, "Bob Baker"]]) {
     await who.page.goto(who.url);
     await who.role("button", `Menu of ${name}`).waitFor();
@@ -133,7 +144,7 @@ test("both are signed on without typing", async () => {
   await shot(alice.page, "webmail-settings");
 });
 
-test("Bob reads, answers with a picture, takes that back, and sends it", async () => {
+step("Bob reads, answers with a picture, takes that back, and sends it", async () => {
   await area(alice, "Mail");
   await begin(alice, "bob", "Stand at the fair", "Which drawing of the pavilion do we take?");
   await send(alice);
@@ -164,7 +175,7 @@ test("Bob reads, answers with a picture, takes that back, and sends it", async (
   await alice.check();
 });
 
-test("Alice invites, Bob accepts, and she sees it", async () => {
+step("Alice invites, Bob accepts, and she sees it", async () => {
   const { dialog } = alice;
   await area(alice, "Calendar");
   await alice.press(alice.role("button", "New event"));
@@ -187,7 +198,7 @@ test("Alice invites, Bob accepts, and she sees it", async () => {
   await gone(dialog);
 });
 
-test("Bob finds the message by the beginning of a word of its text", async () => {
+step("Bob finds the message by the beginning of a word of its text", async () => {
   await area(bob, "Mail");
   await bob.keyboard.press("/");
   await bob.keyboard.type("pavil");
@@ -197,7 +208,7 @@ test("Bob finds the message by the beginning of a word of its text", async () =>
   await bob.keyboard.press("Escape");
 });
 
-test("Alice shares her inbox, and Bob reads in it", async () => {
+step("Alice shares her inbox, and Bob reads in it", async () => {
   await area(alice, "Mail");
   await alice.press(alice.role("button", "Menu of Inbox"));
   const item = alice.role("menuitem", "Share…");
@@ -220,7 +231,7 @@ test("Alice shares her inbox, and Bob reads in it", async () => {
   await bob.check();
 });
 
-test("Bob is out of office, and Alice is told", async () => {
+step("Bob is out of office, and Alice is told", async () => {
   await area(bob, "Settings");
   await bob.press(bob.role("link", "Rules and out of office"));
   await bob.press(bob.role("switch", "Answer for me"), "Space");
@@ -236,7 +247,7 @@ test("Bob is out of office, and Alice is told", async () => {
   await alice.letter().getByText("Back on Monday.").waitFor();
 });
 
-test("Alice's node dies while she writes, and an answer of the next one is lost: nothing typed is lost, and it goes once", async () => {
+step("Alice's node dies while she writes, and an answer of the next one is lost: nothing typed is lost, and it goes once", async () => {
   await begin(alice, "bob", "Last words", "Typed before. ");
   await alice.editor.getByText("Saved", { exact: true }).waitFor();
   await alice.keyboard.type("Typed just before. ");
@@ -251,7 +262,7 @@ test("Alice's node dies while she writes, and an answer of the next one is lost:
     isLost = /"undoStatus"/.test(await answer.text());
     return route.abort();
   });
-  aliceAt = NODES[2];
+  alice.turnTo(NODES[2]);
   await gone(alice.editor);
   assert.ok(isLost);
 
@@ -265,7 +276,7 @@ test("Alice's node dies while she writes, and an answer of the next one is lost:
   assert.deepEqual([await copies(bob, "inbox"), await copies(alice, "sent"), await copies(alice, "drafts")], [1, 1, 0]);
 });
 
-test("Bob chooses German, and who has signed off stays off", async () => {
+step("Bob chooses German, and who has signed off stays off", async () => {
   await area(bob, "Settings");
   await bob.type(bob.role("combobox", "Language"), "D");
   await bob.press(bob.role("link", "Ihr Konto"));
