@@ -1,4 +1,4 @@
-// A day of two colleagues in a cluster, by keyboard alone: Alice at a desk, Bob at the width of a phone, each at another node and signed on by
+// A day of two colleagues in a cluster, by keyboard alone: Alice at a desk, Dave at the width of a phone, each at another node and signed on by
 // a ticket. POSTHOUSE_NODES lists `{ port, pid }` of three nodes, POSTHOUSE_TICKETS the two caches. The first node is killed.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -14,7 +14,7 @@ const NODES = JSON.parse(need("POSTHOUSE_NODES"));
 const TICKETS = JSON.parse(need("POSTHOUSE_TICKETS"));
 const USING = ["core", "mail"].map((name) => `urn:ietf:params:jmap:${name}`);
 
-let alice, bob, picture;
+let alice, dave, picture;
 
 async function person(name, node, viewport) {
   // as a name in DNS does, the way leads to another node when this one is gone
@@ -110,22 +110,22 @@ const step = (name, play) => test(name, async (t) => {
   if (hasFailed) return t.skip();
   await play().catch(async (error) => {
     hasFailed = true;
-    for (const who of [alice, bob]) t.diagnostic(`${who.complaints}\n${await who.page.locator("body").ariaSnapshot()}`);
+    for (const who of [alice, dave]) t.diagnostic(`${who.complaints}\n${await who.page.locator("body").ariaSnapshot()}`);
     throw error;
   });
 });
 
 before(async () => {
   alice = await person("alice", NODES[0], DESK);
-  bob = await person("bob", NODES[1], PHONE);
+  dave = await person("dave", NODES[1], PHONE);
 });
 after(async () => {
   try {
     // while her node was dead
     alice.complaints = alice.complaints.filter((one) => !/net::ERR_|status of 503/.test(one));
-    for (const who of [alice, bob]) await finish(who);
+    for (const who of [alice, dave]) await finish(who);
   } finally {
-    for (const who of [alice, bob].filter(Boolean)) {
+    for (const who of [alice, dave].filter(Boolean)) {
       await who.context.close();
       rmSync(who.profile, { recursive: true, force: true });
     }
@@ -133,40 +133,40 @@ after(async () => {
 });
 
 step("both are signed on without typing", async () => {
-  for (const [who, name] of [[alice, "Alice Adler"], [bob, "Bob Baker"]]) {
+  for (const [who, name] of [[alice, "Alice Adler"], [dave, "Dave Dunn"]]) {
     await who.page.goto(who.url);
     await who.role("button", `Menu of ${name}`).waitFor();
     await who.check();
   }
-  picture = await bob.page.screenshot({ clip: { x: 0, y: 0, width: 200, height: 56 } });
+  picture = await dave.page.screenshot({ clip: { x: 0, y: 0, width: 200, height: 56 } });
   await undoTime(alice, "N");
   await alice.check();
   await shot(alice.page, "webmail-settings");
 });
 
-step("Bob reads, answers with a picture, takes that back, and sends it", async () => {
+step("Dave reads, answers with a picture, takes that back, and sends it", async () => {
   await area(alice, "Mail");
-  await begin(alice, "bob", "Stand at the fair", "Which drawing of the pavilion do we take?");
+  await begin(alice, "dave", "Stand at the fair", "Which drawing of the pavilion do we take?");
   await send(alice);
-  await read(bob, "Stand at the fair");
-  await bob.letter().getByText("Which drawing of the pavilion").waitFor();
-  await bob.check();
+  await read(dave, "Stand at the fair");
+  await dave.letter().getByText("Which drawing of the pavilion").waitFor();
+  await dave.check();
 
-  await bob.keyboard.press("r");
-  const text = bob.role("textbox", "Message", bob.editor);
-  await bob.type(text, "The old one.");
-  await bob.reach(bob.role("toolbar", "Formatting").locator('[tabindex="0"]'));
-  const tool = bob.role("button", "Picture");
-  for (let presses = 0; presses < 30 && !(await tool.evaluate((one) => one === document.activeElement)); presses += 1) await bob.keyboard.press("ArrowRight");
-  const [chooser] = await Promise.all([bob.page.waitForEvent("filechooser"), bob.keyboard.press("Enter")]);
+  await dave.keyboard.press("r");
+  const text = dave.role("textbox", "Message", dave.editor);
+  await dave.type(text, "The old one.");
+  await dave.reach(dave.role("toolbar", "Formatting").locator('[tabindex="0"]'));
+  const tool = dave.role("button", "Picture");
+  for (let presses = 0; presses < 30 && !(await tool.evaluate((one) => one === document.activeElement)); presses += 1) await dave.keyboard.press("ArrowRight");
+  const [chooser] = await Promise.all([dave.page.waitForEvent("filechooser"), dave.keyboard.press("Enter")]);
   await chooser.setFiles({ name: "drawing.png", mimeType: "image/png", buffer: picture });
   await text.locator("img[data-cid]").waitFor();
-  await bob.check();
-  await send(bob);
-  await bob.role("button", "Undo").waitFor();
-  await bob.keyboard.press("z");
-  await bob.type(text, "No, the new one. ");
-  await send(bob);
+  await dave.check();
+  await send(dave);
+  await dave.role("button", "Undo").waitFor();
+  await dave.keyboard.press("z");
+  await dave.type(text, "No, the new one. ");
+  await send(dave);
 
   await read(alice, "Stand at the fair");
   await alice.letter().getByText("No, the new one.").waitFor();
@@ -175,80 +175,80 @@ step("Bob reads, answers with a picture, takes that back, and sends it", async (
   await alice.check();
 });
 
-step("Alice invites, Bob accepts, and she sees it", async () => {
+step("Alice invites, Dave accepts, and she sees it", async () => {
   const { dialog } = alice;
   await area(alice, "Calendar");
   await alice.press(alice.role("button", "New event"));
   await alice.type(dialog.getByLabel("Title"), "Rehearsal");
-  await alice.type(alice.role("combobox", "Invite", dialog), "bob");
-  await alice.role("option", /Bob Baker/, dialog).waitFor();
+  await alice.type(alice.role("combobox", "Invite", dialog), "dave");
+  await alice.role("option", /Dave Dunn/, dialog).waitFor();
   await alice.keyboard.press("Enter");
-  await alice.role("img", "Bob Baker: free", dialog).waitFor();
+  await alice.role("img", "Dave Dunn: free", dialog).waitFor();
   await alice.check();
   await alice.press(alice.role("button", "Save and send"));
   await gone(dialog);
 
-  await read(bob, "Rehearsal");
-  await bob.press(bob.role("button", "Accept", bob.role("region", "Invitation")));
-  await bob.page.getByRole("button", { name: "Accept", pressed: true }).waitFor();
-  await bob.check();
+  await read(dave, "Rehearsal");
+  await dave.press(dave.role("button", "Accept", dave.role("region", "Invitation")));
+  await dave.page.getByRole("button", { name: "Accept", pressed: true }).waitFor();
+  await dave.check();
   await alice.press(alice.page.locator('[data-key][aria-label^="Rehearsal,"]').first());
-  await dialog.getByRole("listitem").filter({ hasText: "Bob Baker" }).getByText("accepted", { exact: true }).waitFor();
+  await dialog.getByRole("listitem").filter({ hasText: "Dave Dunn" }).getByText("accepted", { exact: true }).waitFor();
   await alice.keyboard.press("Escape");
   await gone(dialog);
 });
 
-step("Bob finds the message by the beginning of a word of its text", async () => {
-  await area(bob, "Mail");
-  await bob.keyboard.press("/");
-  await bob.keyboard.type("pavil");
-  await bob.page.getByRole("grid").locator("mark", { hasText: /pavil/ }).first().waitFor();
-  await gone(bob.row(/Rehearsal/));
-  await bob.check();
-  await bob.keyboard.press("Escape");
+step("Dave finds the message by the beginning of a word of its text", async () => {
+  await area(dave, "Mail");
+  await dave.keyboard.press("/");
+  await dave.keyboard.type("pavil");
+  await dave.page.getByRole("grid").locator("mark", { hasText: /pavil/ }).first().waitFor();
+  await gone(dave.row(/Rehearsal/));
+  await dave.check();
+  await dave.keyboard.press("Escape");
 });
 
-step("Alice shares her inbox, and Bob reads in it", async () => {
+step("Alice shares her inbox, and Dave reads in it", async () => {
   await area(alice, "Mail");
   await alice.press(alice.role("button", "Menu of Inbox"));
   const item = alice.role("menuitem", "Share…");
   await item.waitFor();
   for (let presses = 0; presses < 10 && !(await item.evaluate((one) => one === document.activeElement)); presses += 1) await alice.keyboard.press("ArrowDown");
   await alice.keyboard.press("Enter");
-  await alice.type(alice.role("combobox", "Share with"), "bob");
-  await alice.role("option", /Bob Baker/).waitFor();
+  await alice.type(alice.role("combobox", "Share with"), "dave");
+  await alice.role("option", /Dave Dunn/).waitFor();
   await alice.keyboard.press("ArrowDown");
   await alice.keyboard.press("Enter");
-  await alice.dialog.locator('[aria-busy="false"]').getByText("Bob Baker").waitFor();
+  await alice.dialog.locator('[aria-busy="false"]').getByText("Dave Dunn").waitFor();
   await alice.check();
   await alice.keyboard.press("Escape");
   await gone(alice.dialog);
 
-  await area(bob, "Mail");
-  await bob.press(bob.role("button", "Folders"));
-  await bob.press(bob.role("link", /^Inbox/, bob.role("list", "alice@example.test")));
-  await bob.row(/Bob Baker.*Stand at the fair/).waitFor();
-  await bob.check();
+  await area(dave, "Mail");
+  await dave.press(dave.role("button", "Folders"));
+  await dave.press(dave.role("link", /^Inbox/, dave.role("list", "alice@example.test")));
+  await dave.row(/Dave Dunn.*Stand at the fair/).waitFor();
+  await dave.check();
 });
 
-step("Bob is out of office, and Alice is told", async () => {
-  await area(bob, "Settings");
-  await bob.press(bob.role("link", "Rules and out of office"));
-  await bob.press(bob.role("switch", "Answer for me"), "Space");
-  await bob.type(bob.role("textbox", "Subject"), "At the fair");
-  await bob.type(bob.role("textbox", "Answer"), "Back on Monday.");
-  await bob.check();
-  const saved = bob.page.waitForResponse((response) => response.request().method() === "PUT" && response.ok());
-  await bob.press(bob.role("button", "Save").first());
+step("Dave is out of office, and Alice is told", async () => {
+  await area(dave, "Settings");
+  await dave.press(dave.role("link", "Rules and out of office"));
+  await dave.press(dave.role("switch", "Answer for me"), "Space");
+  await dave.type(dave.role("textbox", "Subject"), "At the fair");
+  await dave.type(dave.role("textbox", "Answer"), "Back on Monday.");
+  await dave.check();
+  const saved = dave.page.waitForResponse((response) => response.request().method() === "PUT" && response.ok());
+  await dave.press(dave.role("button", "Save").first());
   await saved;
-  await begin(alice, "bob", "One more question", "Are you there?");
+  await begin(alice, "dave", "One more question", "Are you there?");
   await send(alice);
   await read(alice, "At the fair");
   await alice.letter().getByText("Back on Monday.").waitFor();
 });
 
 step("Alice's node dies while she writes, and an answer of the next one is lost: nothing typed is lost, and it goes once", async () => {
-  await begin(alice, "bob", "Last words", "Typed before. ");
+  await begin(alice, "dave", "Last words", "Typed before. ");
   await alice.editor.getByText("Saved", { exact: true }).waitFor();
   await alice.keyboard.type("Typed just before. ");
   process.kill(NODES[0].pid, "SIGKILL");
@@ -266,22 +266,22 @@ step("Alice's node dies while she writes, and an answer of the next one is lost:
   await gone(alice.editor);
   assert.ok(isLost);
 
-  await read(bob, "Last words");
-  await bob.letter().getByText("Typed before. Typed just before. Typed afterwards.").waitFor();
+  await read(dave, "Last words");
+  await dave.letter().getByText("Typed before. Typed just before. Typed afterwards.").waitFor();
   // whatever was sent twice has come when a later message has
-  await begin(alice, "bob", "Later words", "The end.");
+  await begin(alice, "dave", "Later words", "The end.");
   await send(alice);
-  await read(bob, "Later words");
+  await read(dave, "Later words");
   const copies = async (who, folder) => (await who.subjects(folder)).filter((subject) => subject === "Last words").length;
-  assert.deepEqual([await copies(bob, "inbox"), await copies(alice, "sent"), await copies(alice, "drafts")], [1, 1, 0]);
+  assert.deepEqual([await copies(dave, "inbox"), await copies(alice, "sent"), await copies(alice, "drafts")], [1, 1, 0]);
 });
 
-step("Bob chooses German, and who has signed off stays off", async () => {
-  await area(bob, "Settings");
-  await bob.type(bob.role("combobox", "Language"), "D");
-  await bob.press(bob.role("link", "Ihr Konto"));
-  await bob.role("heading", "App-Passwörter").waitFor();
-  await bob.check();
+step("Dave chooses German, and who has signed off stays off", async () => {
+  await area(dave, "Settings");
+  await dave.type(dave.role("combobox", "Language"), "D");
+  await dave.press(dave.role("link", "Ihr Konto"));
+  await dave.role("heading", "App-Passwörter").waitFor();
+  await dave.check();
 
   await alice.press(alice.role("button", "Menu of Alice Adler"));
   await alice.role("menuitem", "Sign off").waitFor();

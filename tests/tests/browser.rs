@@ -206,14 +206,15 @@ fn two_colleagues_use_the_webmail_by_keyboard_at_two_nodes_of_which_one_dies() -
         let more_answers = lab.answers();
         let cluster =
             TestCluster::with(ClusterOptions { more_answers, ..ClusterOptions::nodes(3) })?;
-        for (number, name) in [(1, "alice"), (2, "bob")] {
+        for (number, name) in [(1, "alice"), (2, "dave")] {
             mapped(cluster.node(number), name).await?;
             cluster.move_mailbox(name, number as u64)?;
         }
         let nodes = [1, 2, 3].map(|number| cluster.node(number));
         let nodes =
             nodes.map(|node| json!({ "port": node.port("https").port(), "pid": node.pid() }));
-        let tickets = json!({ "alice": lab.kinit("alice").await?, "bob": lab.kinit("bob").await? });
+        let tickets =
+            json!({ "alice": lab.kinit("alice").await?, "dave": lab.kinit("dave").await? });
         let mut command = scenarios("webmail-day.test.js");
         command.env("POSTHOUSE_NODES", json!(nodes).to_string());
         command.env("POSTHOUSE_TICKETS", tickets.to_string());
