@@ -98,6 +98,8 @@ async fn jmap_client_and_jmapc_read_write_and_send() -> Result<()> {
     let draft =
         anna.email_import(message.into(), [&drafts], Some(["$draft"]), None).await?.take_id();
     let mut request = anna.build();
+    // it forgets to say so for identities
+    request.add_capability(jmap_client::URI::Submission);
     request.get_identity();
     let identity = request.send_get_identity().await?.pop().context("an identity")?.take_id();
     let (before, mut news) = (state(&bob).await?, listen(&bob).await?);
