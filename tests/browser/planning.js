@@ -40,6 +40,12 @@ export async function person(browser, name, timezoneId) {
     return (await response.text()).replace(/\r\n[ \t]/g, "");
   }
 
+  /** After a test that has failed halfway, the next one finds no dialog in its way. */
+  async function tidy() {
+    if ((await page.getByRole("dialog").count()) > 0) await page.reload();
+    assert.deepEqual(tab.complaints.splice(0), []);
+  }
+
   /** Goes there without loading the pages anew. */
   const go = (path) => page.evaluate((to) => history.pushState(history.state, "", to), path);
 
@@ -52,7 +58,7 @@ export async function person(browser, name, timezoneId) {
   const clear = () => page.getByRole("button", { name: "Dismiss" }).evaluateAll((all) => all.forEach((button) => button.click()));
 
   const button = (name, within = page) => within.getByRole("button", { name, exact: true });
-  return { ...tab, jmap, find, folders, dav, go, told, clear, button, dialog: page.getByRole("dialog") };
+  return { ...tab, jmap, find, folders, dav, go, told, clear, tidy, button, dialog: page.getByRole("dialog") };
 }
 
 /** Asks until the answer is the expected one. */
@@ -69,7 +75,7 @@ export async function becomes(ask, expected) {
 export async function assertAccessibleInBoth(page) {
   for (const colorScheme of ["dark", "light"]) {
     await page.emulateMedia({ colorScheme });
-    await page.locator(`html[data-mantine-color-scheme="${colorScheme}"]`).waitFor();
+    await page.locator(`html[data-mantine-color-scheme="${colorScheme}"]`).waitFor({ state: "attached" });
     await assertAccessible(page);
   }
 }

@@ -10,7 +10,7 @@ before(async () => {
   browser = await launch();
   chen = await person(browser, "chen", "Europe/Berlin");
 });
-afterEach(() => assert.deepEqual(chen.complaints.splice(0), []));
+afterEach(() => chen.tidy());
 after(async () => {
   try {
     await finish(chen);

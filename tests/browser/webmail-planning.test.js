@@ -15,7 +15,7 @@ before(async () => {
   bob = await person(browser, "bob", "America/New_York");
 });
 afterEach(async () => {
-  for (const one of [anna, bob]) assert.deepEqual(one.complaints.splice(0), []);
+  for (const one of [anna, bob]) await one.tidy();
 });
 after(async () => {
   try {
@@ -195,7 +195,7 @@ test("a colleague and a room are invited at a time that all have, and the collea
 
   await add(bob, { title: "Call with Lisbon", start: `${day}T11:30:00` });
   await bob.go("/");
-  await bob.page.getByText(/Budget/).first().click();
+  await bob.page.getByRole("main").getByText(/Budget/).first().click();
   const invitation = bob.page.getByRole("region", { name: "Invitation" });
   await invitation.getByText(/11:00\s*–\s*12:00 \(Europe\/Berlin\)/).waitFor();
   await invitation.getByText("At the same time: Call with Lisbon").waitFor();
@@ -226,7 +226,7 @@ test("the invitation of a stranger comes into the calendar only when it is answe
   const inbox = (await bob.folders("Mailbox")).find(({ role }) => role === "inbox");
   await bob.jmap("Email/import", { emails: { offer: { blobId: (await uploaded.json()).blobId, mailboxIds: { [inbox.id]: true } } } });
   await bob.go("/");
-  await page.getByText("Our offer").first().click();
+  await page.getByRole("main").getByText("Our offer").first().click();
   const invitation = page.getByRole("region", { name: "Invitation" });
   await invitation.getByText(`Offer ${HOSTILE}`).waitFor();
   await invitation.getByText("You have nothing else then.").waitFor();

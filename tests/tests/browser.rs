@@ -88,17 +88,15 @@ fn meetings_are_planned_in_the_webmail() -> Result<()> {
     let node = TestNode::start()?;
     node.json(["resource", "add", "pine", "--address", "pine", "--display-name", "Pine room"])?;
     let mut command = scenarios("webmail-planning.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    command
+        .env("POSTHOUSE_URL", format!("https://{}", node.port("https")))
+        .env("POSTHOUSE_PASSWORD", PASSWORD);
     run(&mut command, "the calendar")
 }
 
 #[test]
 fn contacts_tasks_and_notes_are_kept_in_the_webmail() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("webmail-contacts.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    run(&mut command, "contacts, tasks and notes")
+    in_the_webmail("webmail-contacts.test.js")
 }
 
 #[test]

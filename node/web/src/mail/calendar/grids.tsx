@@ -99,7 +99,7 @@ function Column({ day, events, gestures, minute }: Pick<ViewProps, "day" | "even
 export function Hours({ days, events, zone, actions, gestures }: ViewProps) {
   const now = useNow(zone);
   const scroller = useRef<HTMLDivElement>(null);
-  useLayoutEffect(() => scroller.current?.scrollTo(0, (scroller.current.scrollHeight / 24) * 6.75), []);
+  useLayoutEffect(() => void scroller.current?.scrollTo(0, (scroller.current.scrollHeight / 24) * 6.75), []);
   const [bars, timed] = useMemo(() => [events.filter((one) => one.isBar), events.filter((one) => !one.isBar)], [events]);
   const isToday = (day: Day) => day.equals(now.toPlainDate());
   const { ghost } = gestures;
