@@ -78,10 +78,10 @@ test("a domain gets its look, and the webmail begins with it", async () => {
   await page.getByLabel("For", { exact: true }).selectOption({ index: 1 });
   await page.getByLabel("Host names").waitFor();
   await page.getByLabel("Name", { exact: true }).fill("Example Mail");
-  await page.getByLabel("Colour").fill("#ffcc00");
+  await page.getByRole("textbox", { name: "Colour" }).fill("#ffcc00");
   await page.getByRole("button", { name: "Save" }).click();
   await page.getByRole("alert").filter({ hasText: "4.5:1 is needed" }).first().waitFor();
-  await page.getByLabel("Colour").fill("#0b6b3a");
+  await page.getByRole("textbox", { name: "Colour" }).fill("#0b6b3a");
   await page.getByLabel("Logo", { exact: true }).setInputFiles({ name: "logo.svg", mimeType: "image/svg+xml", buffer: Buffer.from(LOGO) });
   await page.getByRole("button", { name: "Add a link" }).click();
   await page.getByLabel("Label of link 1").fill("Help desk");
