@@ -37,6 +37,9 @@ function message(number) {
   ].join("\r\n");
 }
 
+let stored = 0;
+
+/** One of several connections: the node writes what they bring together. */
 async function fill(address) {
   const socket = connect({ host: "127.0.0.1", port: Number(address.split(":").at(-1)), rejectUnauthorized: false });
   const lines = createInterface({ input: socket })[Symbol.asyncIterator]();
@@ -49,13 +52,11 @@ async function fill(address) {
     }
   }
   await command(`LOGIN anna ${PASSWORD}`);
-  for (let from = 0; from < COUNT; from += 200) {
-    const some = Array.from({ length: Math.min(200, COUNT - from) }, (_, at) => {
-      const [, day, month, year, time] = new Date(Date.now() - (COUNT - from - at) * 600_000).toUTCString().split(" ");
-      const text = message(from + at);
-      return ` "${day}-${month}-${year} ${time} +0000" {${text.length}+}\r\n${text}`;
-    });
-    await command(`APPEND INBOX${some.join("")}`);
+  while (stored < COUNT) {
+    const number = stored++;
+    const [, day, month, year, time] = new Date(Date.now() - (COUNT - number) * 600_000).toUTCString().split(" ");
+    const text = message(number);
+    await command(`APPEND INBOX "${day}-${month}-${year} ${time} +0000" {${text.length}+}\r\n${text}`);
   }
   socket.destroy();
 }
@@ -136,7 +137,7 @@ try {
   const ports = JSON.parse(readFileSync(file, "utf8"));
   Object.assign(process.env, { POSTHOUSE_URL: `https://${ports.https}`, POSTHOUSE_PASSWORD: PASSWORD });
   const begun = Date.now();
-  await fill(ports.imaps);
+  await Promise.all(Array.from({ length: 12 }, () => fill(ports.imaps)));
   console.error(`${COUNT} messages stored in ${Math.round((Date.now() - begun) / 1000)} s`);
   await measure((browser = await launch()));
 } finally {

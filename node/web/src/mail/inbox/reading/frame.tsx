@@ -11,6 +11,8 @@ import { ask } from "../asking";
 const SANDBOX = "allow-same-origin allow-popups allow-popups-to-escape-sandbox";
 /** Mail that is too wide is made smaller down to this, and scrolls sideways beyond. */
 const SMALLEST = 0.6;
+/** The margin that the view has at its far side, which what overflows does not count. */
+const MARGIN = 16;
 /** Mail that is taller scrolls within its frame. */
 const TALLEST = 100_000;
 /** How often a mail may change its own size between two things that the reader does. */
@@ -23,7 +25,7 @@ function fit(holder: HTMLElement, frame: HTMLIFrameElement, root: HTMLElement) {
   root.style.setProperty("overflow-y", "hidden", "important");
   Object.assign(frame.style, { width: `${room}px`, height: "1px" });
   const wide = () => Math.max(root.scrollWidth, root.ownerDocument.body.scrollWidth);
-  const scale = Math.max(SMALLEST, Math.min(1, room / wide()));
+  const scale = wide() > room ? Math.max(SMALLEST, room / (wide() + MARGIN)) : 1;
   frame.style.width = `${Math.round(room / scale)}px`;
   const tall = Math.max(root.scrollHeight, root.ownerDocument.body.scrollHeight);
   const bar = wide() > frame.clientWidth ? 18 : 0;
