@@ -1,4 +1,4 @@
-// Reading, sorting and finding mail, by keys, mouse and finger. Needs the users anna and bob with POSTHOUSE_PASSWORD and empty mailboxes.
+// Reading, sorting and finding mail, by keys, mouse and finger. Needs the users admin, anna and bob with POSTHOUSE_PASSWORD and empty mailboxes.
 import assert from "node:assert/strict";
 import { after, afterEach, before, test } from "node:test";
 
@@ -293,6 +293,29 @@ test("each of a million rows can be reached, with few requests", async () => {
   await anna.list.press("Home");
   await same(top, 1);
   assert.ok((await anna.list.getByRole("row").count()) < 30 && asked < 4000, `${asked} ids`);
+});
+
+test("in German, for an administrator, while older mail is still being indexed", async () => {
+  const admin = await reader(browser, "admin", { locale: "de-DE" });
+  await admin.put("inbox", { subject: "Größenänderung" });
+  await admin.visit();
+  await admin.page.getByRole("link", { name: "Posteingang, 1 ungelesen" }).waitFor();
+  await admin.page.route(API, async (route) => {
+    if (!route.request().postData().includes('"text"')) return route.fallback();
+    const json = await (await route.fetch({ headers: await route.request().allHeaders() })).json();
+    json.methodResponses[0][1].isIncomplete = true;
+    await route.fulfill({ json });
+  });
+  await admin.page.getByRole("searchbox").fill("größen");
+  const hint = admin.page.getByText("Ältere Nachrichten werden noch");
+  await hint.waitFor();
+  await admin.page.unrouteAll({ behavior: "ignoreErrors" });
+  await hint.waitFor({ state: "detached" });
+  await admin.row(/Größenänderung.*Posteingang$/).waitFor();
+  await admin.button("Menü von Admin Example").click();
+  assert.equal(await admin.page.getByRole("menuitem", { name: "Verwaltung" }).getAttribute("href"), "/admin");
+  await assertAccessible(admin.page);
+  await finish(admin);
 });
 
 test("folders are made, renamed, moved, shared, emptied and removed", async () => {

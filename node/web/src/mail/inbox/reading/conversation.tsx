@@ -1,4 +1,4 @@
-import { useEffect, useLayoutEffect, useRef, useState } from "react";
+import { memo, useEffect, useLayoutEffect, useRef, useState } from "react";
 
 import { plural, t } from "../../../shared/language";
 import { compose } from "../../compose/open";
@@ -21,7 +21,11 @@ interface Props {
   isActive: boolean;
 }
 
-export function Conversation({ account, email, emails, isActive }: Props) {
+/** Those out of sight cost nothing when a key is pressed. */
+const rests = (a: Props, b: Props) =>
+  !a.isActive && !b.isActive && a.email.id === b.email.id && a.emails.map(({ id }) => id).join() === b.emails.map(({ id }) => id).join();
+
+export const Conversation = memo(function Conversation({ account, email, emails, isActive }: Props) {
   const element = useRef<HTMLDivElement>(null);
   const heading = useRef<HTMLHeadingElement>(null);
   // a message keeps how it was first shown, also when it has been read by that
@@ -77,4 +81,4 @@ export function Conversation({ account, email, emails, isActive }: Props) {
       )}
     </div>
   );
-}
+}, rests);
