@@ -184,7 +184,7 @@ test("an answer keeps the look and the pictures of what it quotes, and a forward
   await home();
   await page.getByRole("grid").getByText("Spring offer").click();
   await page.getByRole("heading", { name: "Spring offer" }).waitFor();
-  await page.locator("iframe").waitFor();
+  await page.getByRole("article", { name: "Message from Bob" }).waitFor();
   await page.keyboard.press("a");
   const cell = text().getByRole("cell");
   assert.equal(await cell.evaluate((cell) => getComputedStyle(cell).backgroundColor), "rgb(18, 52, 86)");
@@ -205,7 +205,8 @@ test("an answer keeps the look and the pictures of what it quotes, and a forward
   await call(anna, "Email/set", { create: { offer: { ...offer, subject: "Autumn offer", messageId: ["autumn@example.test"] } } });
   await home();
   await page.getByRole("grid").getByText("Autumn offer").click();
-  await page.locator("iframe").waitFor();
+  await page.getByRole("heading", { name: "Autumn offer" }).waitFor();
+  await page.getByRole("article", { name: "Message from Bob" }).waitFor();
   await page.keyboard.press("f");
   await field("To").fill("bob@example.test ");
   await field("To").press("Enter");
