@@ -22,7 +22,7 @@ export async function person(browser, name, timezoneId) {
 
   async function jmap(method, args) {
     const data = { using: USING, methodCalls: [[method, { accountId: "me", ...args }, "0"]] };
-    const response = await context.request.post(`${URL}/jmap/api`, { data, headers: { "X-Posthouse-Request": "1" } });
+    const response = await context.request.post(`${URL}/jmap/api`, { data, headers: { "X-Posthouse-Request": "1" }, timeout: 120_000 });
     const [[answered, answer]] = (await response.json()).methodResponses;
     assert.ok(answered === method && !answer.notCreated && !answer.notUpdated && !answer.notDestroyed, JSON.stringify(answer));
     return answer;

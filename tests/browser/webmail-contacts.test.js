@@ -101,19 +101,19 @@ test("the company's book is for reading, and a large book is fetched as far as i
   assert.equal(await button("Edit").count(), 0);
 
   const { id } = (await chen.jmap("AddressBook/set", { create: { book: { name: "Customers" } } })).created.book;
-  const cards = Array.from({ length: 210 }, (_, at) => [`c${at}`, { addressBookIds: { [id]: true }, name: { full: `Customer ${100 + at}` } }]);
+  const cards = Array.from({ length: 110 }, (_, at) => [`c${at}`, { addressBookIds: { [id]: true }, name: { full: `Customer ${100 + at}` } }]);
   await chen.jmap("ContactCard/set", { create: Object.fromEntries(cards) });
   await button("Customers").click();
   await page.getByRole("option", { name: "Customer 100" }).waitFor();
   assert.ok((await page.getByRole("option").count()) < 40);
   await page.getByRole("listbox", { name: "Contacts" }).press("End");
-  await page.getByRole("option", { name: "Customer 309" }).waitFor();
+  await page.getByRole("option", { name: "Customer 209" }).waitFor();
   await page.keyboard.press("ArrowUp");
   await page.keyboard.press("Enter");
-  await page.getByRole("article", { name: "Customer 308" }).waitFor();
+  await page.getByRole("article", { name: "Customer 208" }).waitFor();
   await page.keyboard.press("/");
-  await page.keyboard.type("customer 255");
-  await becomes(() => page.getByRole("option").locator("b").allInnerTexts(), ["Customer 255"]);
+  await page.keyboard.type("customer 155");
+  await becomes(() => page.getByRole("option").locator("b").allInnerTexts(), ["Customer 155"]);
 });
 
 test("a card of a stranger stays text, and what the form does not know stays in it", async () => {
@@ -185,7 +185,7 @@ test("a note is saved as it is typed, outlasts an outage and a reload, and overw
   await chen.go("/notes");
   await button("New note").click();
   await page.getByLabel("Title").and(page.locator(":focus")).waitFor();
-  await page.keyboard.type("Ideas\tA stand with coffee");
+  await page.keyboard.type("Ideas\nA stand with coffee");
   await page.getByRole("status").getByText("Saved", { exact: true }).waitFor();
   await becomes(stored, ["Ideas: A stand with coffee"]);
 

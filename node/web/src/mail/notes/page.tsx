@@ -2,7 +2,7 @@ import "./notes.css";
 
 import { Button, NativeSelect } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { useEffect, useState } from "react";
+import { type KeyboardEvent, useEffect, useState } from "react";
 
 import { locale, t } from "../../shared/language";
 import { type Folder, keyOf, useFolders } from "../groupware/folders";
@@ -22,6 +22,13 @@ type Shown = Omit<Note, "id"> & { id?: string };
 const PORTION = 200;
 
 const titleOf = ({ title, description }: Shown) => title || description?.trim().split("\n", 1)[0].slice(0, 80) || t("(no title)");
+
+/** Enter in the title leads to the text. */
+function goOn(event: KeyboardEvent) {
+  if (event.key !== "Enter" || event.nativeEvent.isComposing) return;
+  event.preventDefault();
+  event.currentTarget.parentElement?.querySelector("textarea")?.focus();
+}
 
 /** What it is known as once all that was typed has been sent. */
 async function idOf(note: Shown): Promise<string | undefined> {
@@ -131,7 +138,7 @@ export default function NotesPage() {
               </div>
               <Failure error={state?.error && `${state.error} ${t("Your text is kept in this tab until it is saved.")}`} again={saveNow} />
               <input key={fresh} className="note-title" aria-label={t("Title")} placeholder={t("Title")} dir="auto" autoFocus={note === blank} readOnly={!book.mayWrite}
-                value={note.title ?? ""} onChange={({ target }) => write({ title: target.value })} />
+                value={note.title ?? ""} onChange={({ target }) => write({ title: target.value })} onKeyDown={goOn} />
               <textarea className="note-text" aria-label={t("Text of the note")} placeholder={t("Text of the note")} dir="auto" readOnly={!book.mayWrite}
                 value={note.description ?? ""} onChange={({ target }) => write({ description: target.value })} />
             </div>
