@@ -77,7 +77,8 @@ function Column({ day, events, gestures, minute }: Pick<ViewProps, "day" | "even
   return (
     <div className="cal-column" role="group" aria-label={dayText(day)} data-day={day.toString()} {...gestures.cell(false)}>
       {placed.map(({ item: { one, from, to }, column, width, columns }) => (
-        <button key={one.key} type="button" className="gw-plain cal-event cal-box" data-short={to - from < 50 || undefined} aria-label={labelOf(one)} {...gestures.event(one, [0, 15])}
+        <button key={one.key} type="button" className="gw-plain cal-event cal-box" data-short={to - from < 50 || undefined} data-long={to - from >= 90 || undefined}
+          aria-label={labelOf(one)} {...gestures.event(one, [0, 15])}
           style={tinted(one.calendar.colour, { ...height(from, to), insetInlineStart: share(column * 0.94, columns), inlineSize: share(width * 0.94, columns) })}>
           <span className="cal-title"><b dir="auto">{one.title}</b><Marks shown={one} /></span>
           <span className="cal-time">{to - from < 50 ? timeText(one.start) : hoursText(one)}</span>
