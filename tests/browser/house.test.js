@@ -97,6 +97,9 @@ test("a domain gets its look, and the webmail begins with it", async () => {
   await page.evaluate(() => scrollTo(0, 0));
   await shot(page, "webmail-appearance");
   await page.setViewportSize(PHONE);
+  await page.reload();
+  await page.getByLabel("For", { exact: true }).selectOption({ index: 1 });
+  await page.getByLabel("Address of link 1").waitFor();
   await assertFits(page);
   await page.setViewportSize(DESK);
 

@@ -13,7 +13,7 @@ import { type Setting, SettingEditor, useSettings, Value } from "../settings/set
 const only = (title: string, about: string) => () => <Page title={title} about={about}>{null}</Page>;
 
 export const AddressBookPage = only("Address book", "What mail programs and telephones find when they ask for people (LDAP).");
-export const LimitsPage = only("Limits", "For everybody. Users and groups can have lower limits of their own.");
+export const LimitsPage = only("Limits", "For everybody. Users and groups can have limits of their own.");
 export const SessionsPage = only("Sessions and pictures", "For all domains. The times hold for these pages, too.");
 export const PasswordsPage = only("Passwords", "What passwords must be like, and what happens to those who guess.");
 

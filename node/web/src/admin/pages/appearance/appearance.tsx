@@ -1,4 +1,4 @@
-import { Button, CloseButton, FileButton, Grid, Group, Input, NativeSelect, Paper, SimpleGrid, Stack, Text, Textarea, TextInput, Title } from "@mantine/core";
+import { Box, Button, CloseButton, FileButton, Flex, Group, Input, NativeSelect, Paper, SimpleGrid, Stack, Text, Textarea, TextInput, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
@@ -88,8 +88,8 @@ function Form({ domain, saved, general }: { domain: string; saved: Look; general
   });
   const names = new Intl.DisplayNames("en", { type: "language" });
   return (
-    <Grid gap="xl">
-      <Grid.Col span={{ base: 12, lg: 7 }}>
+    <Flex gap="xl" direction={{ base: "column", lg: "row" }}>
+      <Box flex={{ lg: 7 }} miw={0}>
         <form noValidate onSubmit={(event) => { event.preventDefault(); save.mutate(); }}>
           <Stack>
             <Part title="Look">
@@ -143,9 +143,9 @@ function Form({ domain, saved, general }: { domain: string; saved: Look; general
             )}
           </Stack>
         </form>
-      </Grid.Col>
-      <Grid.Col span={{ base: 12, lg: 5 }}><Preview look={{ ...look, logo: saved.logo }} general={general} /></Grid.Col>
-    </Grid>
+      </Box>
+      <Box flex={{ lg: 5 }} miw={0}><Preview look={{ ...look, logo: saved.logo }} general={general} /></Box>
+    </Flex>
   );
 }
 
