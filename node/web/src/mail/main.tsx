@@ -10,6 +10,7 @@ import { useActivity } from "../shared/activity";
 import { appearance, contrast, nonce, themeOf } from "../shared/appearance";
 import { chooseLanguage } from "../shared/language";
 import { completeStart, start } from "../shared/start";
+import { removeWorker } from "../shared/worker";
 import { beginMail } from "./inbox/data/live";
 import { signs } from "./jmap/client";
 import { preferences, usePreferences } from "./preferences";
@@ -39,6 +40,9 @@ async function begin() {
   if (start.session) {
     connect();
     void beginMail();
+  } else {
+    // the next person must not get at the last one's mail by pulling the cable
+    await removeWorker();
   }
   await chooseLanguage([preferences().language, ...navigator.languages, appearance().language], preferences().formats);
   queries.setQueryData(["session"], start.session);

@@ -10,6 +10,7 @@ import type { SetupState } from "../../shared/api/setup";
 import { useSession, useSessionChange } from "../../shared/session";
 import { ProblemAlert } from "../../shared/parts/feedback";
 import { Footer } from "../../shared/parts/footer";
+import { removeWorker } from "../../shared/worker";
 import { type Area, isAt, useAreas } from "../areas";
 import { SettingsHere } from "../settings/here";
 import { ReadOnlyBanner } from "./read-only";
@@ -104,6 +105,7 @@ function Me() {
     try {
       await api("delete", "/session");
     } finally {
+      await removeWorker();
       change(null);
       await navigate({ to: "/sign-on" });
     }

@@ -1,8 +1,10 @@
 // Changes of events: of one date, of a series from a date on, or of all of it. Each says how it is taken back.
 import { Temporal } from "temporal-polyfill";
 
+import { Problem } from "../../shared/api/client";
 import { t } from "../../shared/language";
-import { changing, create, destroy, difference, getOne, inverse, isSame, orNull, type Patch, update } from "../groupware/records";
+import { asNew, changing, create, destroy, difference, getOne, inverse, isSame, orNull, type Patch, update } from "../groupware/records";
+import { call, isPassing, type SetAnswer, settled, whole } from "../jmap/client";
 import { notify } from "../notices";
 import { type Answer, type CalendarEvent, datesBetween, EVENT, hasGuests, type Shown } from "./events";
 import { type Rule, ruleMoved } from "./rule";
@@ -47,7 +49,7 @@ export async function subjectOf(event: CalendarEvent, scope: Scope): Promise<Sub
   if (scope === "all" || date <= series.start) return { event: series };
   const rule = series.recurrenceRule;
   const recurrenceRule = rule?.count ? { ...rule, count: Math.max(1, rule.count - (await datesBefore(series, date))) } : rule;
-  return { before: series, event: { ...series, start: date, recurrenceRule, recurrenceOverrides: overrides(series, (one) => one >= date) } };
+  return { before: series, event: { ...series, uid: crypto.randomUUID(), start: date, recurrenceRule, recurrenceOverrides: overrides(series, (one) => one >= date) } };
 }
 
 async function patched(event: CalendarEvent, changes: Patch): Promise<Undo> {
@@ -55,13 +57,13 @@ async function patched(event: CalendarEvent, changes: Patch): Promise<Undo> {
   return () => patch(event, inverse(event, changes));
 }
 
-/** Ends a series before one of its dates. */
-function cut(series: CalendarEvent, date: string): Promise<Undo> {
+/** What ends a series before one of its dates. */
+function ending(series: CalendarEvent, date: string): Patch {
   const { count: _, ...rule } = series.recurrenceRule ?? {};
   const isOften = ["hourly", "minutely", "secondly"].includes(series.recurrenceRule?.frequency ?? "") || "byHour" in rule;
   const until = localText((isOften ? local(date) : local(date).withPlainTime()).subtract({ seconds: 1 }));
   const changes = { recurrenceRule: series.recurrenceRule && { ...rule, until }, recurrenceOverrides: overrides(series, (one) => one < date) };
-  return patched(series, difference({ ...series }, changes));
+  return difference({ ...series }, changes);
 }
 
 const pattern = (rule?: Rule | null) => rule && { ...rule, until: undefined, count: undefined };
@@ -91,14 +93,47 @@ function withExceptions({ event, before }: Subject, changes: Patch): Patch {
 async function store({ event, before }: Subject, wanted: Patch): Promise<Undo> {
   const changes = withExceptions({ event, before }, wanted);
   if (!before) return patched(event, changes);
-  // the old series lets go of its rooms before the new one asks for them
-  const mend = await cut(before, event.start);
+  return split(before, ending(before, event.start), { ...asked(event), ...changes, sequence: null });
+}
+
+/** By `uid`: what was asked to be made, until an answer has told that it is. */
+const tried = new Map<unknown, Patch[]>();
+
+function making(accountId: string, event: Patch) {
+  tried.set(event.uid, [...(tried.get(event.uid) ?? []), event]);
+  return { accountId, create: { made: asNew(event) }, ...TELL };
+}
+
+/** Its id. If a try whose answer was lost has made it, it gets what was changed in the editor since. */
+async function made(answer: SetAnswer, event: Patch): Promise<string> {
+  const { existingId } = (answer.notCreated?.made ?? {}) as { existingId?: string };
+  const id = existingId ?? whole(answer).created!.made.id;
+  const since: Patch = Object.assign({}, ...(tried.get(event.uid) ?? []).map((earlier) => difference(earlier, event)));
+  if (existingId && Object.keys(since).length > 0) await update(EVENT, answer.accountId, id, since, TELL);
+  tried.delete(event.uid);
+  return id;
+}
+
+/** Ends a series and makes its rest in one request, which can be repeated. Only what the node has refused is mended. */
+async function split(series: CalendarEvent, end: Patch, rest: Patch, tries = 3): Promise<Undo> {
+  const { accountId } = series;
+  const mend = () => patch(series, inverse(series, end));
+  const checked = (answer: unknown) => (answer instanceof Problem ? Promise.reject(answer) : Promise.resolve(answer as SetAnswer));
   try {
-    const id = await create(EVENT, event.accountId, { ...asked(event), ...changes, uid: null, sequence: null }, TELL);
-    return () => destroy(EVENT, event.accountId, id, TELL).then(mend);
+    // the old series lets go of its rooms before the new one asks for them
+    const [first, second] = await settled([[`${EVENT}/set`, { accountId, update: { [series.id]: end }, ...TELL }], [`${EVENT}/set`, making(accountId, rest)]]);
+    const [cut, added] = await Promise.allSettled([checked(first).then(whole), checked(second).then((answer) => made(answer, rest))]);
+    if (cut.status === "fulfilled" && added.status === "fulfilled") return () => destroy(EVENT, accountId, added.value, TELL).then(mend);
+    const errors = [cut, added].flatMap((one) => (one.status === "rejected" ? [one.reason as unknown] : []));
+    if (errors.some(isPassing)) throw errors.find(isPassing);
+    const isThere = !!(second as SetAnswer).notCreated?.made && "existingId" in (second as SetAnswer).notCreated!.made;
+    if (added.status === "fulfilled") await destroy(EVENT, accountId, added.value, TELL);
+    else if (cut.status === "fulfilled" && !isThere) await mend();
+    throw errors[0];
   } catch (error) {
-    await mend();
-    throw error;
+    if (!isPassing(error) || tries <= 1) throw error;
+    await new Promise((resolve) => setTimeout(resolve, 1000));
+    return split(series, end, rest, tries - 1);
   }
 }
 
@@ -108,8 +143,9 @@ function asked(event: CalendarEvent): CalendarEvent {
   return { ...event, participants: orNull(Object.fromEntries(entries)) };
 }
 
-export async function addEvent(accountId: string, event: Patch) {
-  const id = await changing(EVENT, () => create(EVENT, accountId, { "@type": "Event", ...event }, TELL));
+export async function addEvent(accountId: string, wanted: Patch) {
+  const event: Patch = { "@type": "Event", ...wanted };
+  const id = await changing(EVENT, async () => made(await call<SetAnswer>(`${EVENT}/set`, making(accountId, event)), event));
   done(hasGuests(event) ? t("The invitations are on their way.") : t("The event is saved."), () => destroy(EVENT, accountId, id, TELL));
 }
 
@@ -147,11 +183,11 @@ export async function removeEvent(event: CalendarEvent, scope: Scope) {
   const { accountId } = event;
   const action = async (): Promise<Undo> => {
     const { event: subject, before } = await subjectOf(event, scope);
-    if (before) return cut(before, subject.start);
-    const whole = await seriesOf(subject);
+    if (before) return patched(before, ending(before, subject.start));
+    const series = await seriesOf(subject);
     await destroy(EVENT, accountId, subject.id, TELL);
-    if (subject.baseEventId) return () => patch(whole, { recurrenceOverrides: whole.recurrenceOverrides ?? null });
-    return () => create(EVENT, accountId, whole);
+    if (subject.baseEventId) return () => patch(series, { recurrenceOverrides: series.recurrenceOverrides ?? null });
+    return () => create(EVENT, accountId, series);
   };
   const goes = (one: CalendarEvent) => one.accountId === accountId && (one.id === event.id
     || (scope !== "one" && !!event.baseEventId && one.baseEventId === event.baseEventId && (scope === "all" || one.recurrenceId! >= event.recurrenceId!)));

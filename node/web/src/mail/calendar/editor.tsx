@@ -66,6 +66,8 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
   const [before] = useState(() => draftOf(editing, zone));
   const [draft, setDraft] = useState(before);
   const change = (part: Partial<Draft>) => setDraft((now) => ({ ...now, ...part }));
+  // a second Save after a lost answer finds the event of the first
+  const [uid] = useState(() => crypto.randomUUID());
   const action = useAction();
   const { accountId } = draft.calendar;
   const usual = <T extends { isDefault?: boolean }>(all: T[] = []) => all.find((one) => one.isDefault) ?? all[0];
@@ -83,7 +85,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
     if (isBackwards) throw new Error(t("The end is before the beginning. Choose a later one."));
     const organiser = hasGuests(meeting) ? usual(await queries.ensureQueryData(identitiesOf(accountId))) : me;
     const changes = changesOf(draft, subject && before, event, zone, organiser);
-    await (subject ? changeEvent(subject, changes) : addEvent(accountId, changes));
+    await (subject ? changeEvent(subject, changes) : addEvent(accountId, { ...changes, uid }));
     onClose();
   };
   const title = !subject ? t("New event") : isOneDate ? t("Edit this date") : subject.before ? t("Edit this and the following dates") : event.recurrenceRule ? t("Edit all dates") : t("Edit event");

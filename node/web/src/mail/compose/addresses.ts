@@ -3,6 +3,8 @@ import type { Address } from "./open";
 
 export const isAddress = (email: string) => /^[^\s<>(),;:"\\@]+@[^\s<>(),;:"\\@]+\.[^\s<>(),;:"\\@.]+$/.test(email);
 export const isSame = (one: Address, other: Address) => one.email.toLowerCase() === other.email.toLowerCase();
+/** `anna+shop@` is `anna@`, too. */
+export const leadsTo = (one: Address, own: Address) => isSame(one, own) || isSame({ email: one.email.replace(/\+[^@]*@/, "@") }, own);
 export const written = ({ name, email }: Address) => (name ? `${/[,;<>@]/.test(name) ? `"${name}"` : name} <${email}>` : email);
 
 /** Each once. */

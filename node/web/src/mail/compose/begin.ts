@@ -3,11 +3,11 @@ import { t } from "../../shared/language";
 import { accountOf } from "../inbox/data/account";
 import { type Details, viewAddress } from "../inbox/reading/details";
 import { longTime } from "../inbox/words";
-import { ask, call, downloadAddress, type Got, isPassing, ME, problemOf } from "../jmap/client";
+import { ask, call, downloadAddress, type Got, isPassing, problemOf } from "../jmap/client";
 import { jmapSession, ownAccount } from "../jmap/session";
 import { preferences } from "../preferences";
 import { queries } from "../queries";
-import { distinct, isSame, readMailto, written } from "./addresses";
+import { distinct, isSame, leadsTo, readMailto, written } from "./addresses";
 import { type Draft, following, type Ids, type Piece, randomId } from "./draft";
 import { cleaned, escaped, htmlOf, isPicture, linesOf, loadSanitiser, quotedText, textOf } from "./html";
 import type { Address, Wish } from "./open";
@@ -57,7 +57,7 @@ export async function begin(wish: Exclude<Wish, { kind: "kept" }>): Promise<Begu
   if (!source) throw problemOf({ type: "notFound" });
   const identity = await identityFor(source, accountId, all, isDraft);
   const draft = isDraft ? reopened(source, identity) : answer(wish.kind, source, identity, all);
-  if (isDraft) Object.assign(draft, { accountId, emailId: wish.emailId });
+  if (isDraft) Object.assign(draft, { accountId, emailId: wish.emailId, firstId: wish.emailId });
   if (!state) draft.answers = { accountId, emailId: wish.emailId };
   const keyword = wish.kind === "forward" ? "$forwarded" : "$answered";
   if (!isDraft && !source.keywords[keyword]) draft.source = { accountId, emailId: wish.emailId, keyword };
@@ -65,8 +65,7 @@ export async function begin(wish: Exclude<Wish, { kind: "kept" }>): Promise<Begu
 }
 
 /** Without the node, a message is answered as this browser has kept it for reading. */
-async function asKept({ accountId: id, emailId }: { accountId: string; emailId: string }, error: unknown): Promise<Got<Source>> {
-  const accountId = id === ME ? ownAccount() : id;
+async function asKept({ accountId, emailId }: { accountId: string; emailId: string }, error: unknown): Promise<Got<Source>> {
   const header = accountOf(accountId).toldEmail(emailId);
   const details = queries.getQueryData<Details>(["email-details", accountId, emailId]);
   if (!header || !details) throw error;
@@ -77,7 +76,7 @@ async function asKept({ accountId: id, emailId }: { accountId: string; emailId: 
 
 /** The one that wrote the message, or else got it. In somebody else's mailbox that is theirs. */
 async function identityFor(source: Source, accountId: string, all: Identity[], isDraft: boolean): Promise<Identity> {
-  const among = (people: (Address | undefined)[] | null, some = all) => some.find((one) => people?.some((other) => other && isSame(one, other)));
+  const among = (people: (Address | undefined)[] | null, some = all) => some.find((one) => people?.some((other) => other && leadsTo(other, one)));
   const owner = accountId === ownAccount() ? undefined : (await jmapSession().catch(() => undefined))?.accounts[accountId]?.name;
   const named = [...(source.to ?? []), ...(source.cc ?? []), { email: source["header:Delivered-To:asText"] ?? "" }];
   const own = all.filter((one) => one.isOwn);
@@ -97,7 +96,7 @@ function reopened(source: Source, identity: Identity): Draft {
   const draft = blank(identity, isPlain);
   return {
     ...draft, to: source.to ?? [], cc: source.cc ?? [], bcc: source.bcc ?? [], replyTo: source.replyTo ?? draft.replyTo, subject: source.subject ?? "",
-    inReplyTo: source.inReplyTo ?? undefined, references: source.references ?? undefined, messageId: source.messageId?.[0] ?? draft.messageId,
+    inReplyTo: source.inReplyTo ?? undefined, references: source.references ?? undefined,
     body: isPlain ? body : htmlOf(cleaned(body)),
   };
 }
@@ -116,7 +115,7 @@ function answer(kind: string, source: Source, identity: Identity, all: Identity[
     draft.body += draft.isPlain ? `\n${head}\n${textOf(quoted)}` : `<div data-quoted="">${linesOf(head)}${quoted}</div>`;
     return draft;
   }
-  const isMine = (one: Address) => all.some((own) => (own.isOwn || own === identity) && isSame(own, one));
+  const isMine = (one: Address) => all.some((own) => (own.isOwn || own === identity) && leadsTo(one, own));
   const others = (people: Address[]) => people.filter((one) => !isMine(one));
   // who answers a message of their own goes on writing to the same people
   const first = from.some(isMine) && to.length > 0 ? to : source.replyTo?.length ? source.replyTo : from;

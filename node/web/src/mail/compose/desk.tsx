@@ -37,7 +37,7 @@ const editors = new Map<Writing, number>();
 async function writingFor(wish: Wish): Promise<Writing | undefined> {
   if (wish.kind === "kept") return writings.get(wish.id);
   await restored;
-  const isIt = ({ draft }: Writing) => wish.kind === "draft" && draft.emailId === wish.emailId && [draft.accountId, "me"].includes(wish.accountId);
+  const isIt = ({ draft }: Writing) => wish.kind === "draft" && draft.emailId === wish.emailId && draft.accountId === wish.accountId;
   const known = [...writings.values()].find(isIt);
   if (known) return known;
   const [draft, bytes] = await begin(wish);

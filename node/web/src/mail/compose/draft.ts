@@ -39,6 +39,8 @@ export interface Draft extends Content {
   /** The one that the node has, and as what. */
   saved: number;
   emailId?: string;
+  /** What it was opened from. That has another `messageId`, which copies made by other programs may share. */
+  firstId?: string;
   /** There may be other versions at the node. */
   isUntidy?: boolean;
   /** The editor is closed, and the node does not know all yet. */

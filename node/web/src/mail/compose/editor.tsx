@@ -58,7 +58,7 @@ function discard(writing: Writing) {
   else {
     const undo = async () => {
       const id = `${draft.id}+`;
-      const anew = { id, messageId: `x${draft.messageId}`, emailId: undefined, pieces: draft.pieces.map((piece) => ({ ...piece, blobId: undefined })) };
+      const anew = { id, messageId: `x${draft.messageId}`, emailId: undefined, firstId: undefined, pieces: draft.pieces.map((piece) => ({ ...piece, blobId: undefined })) };
       new Writing({ ...draft, ...anew }, bytes, await claim(id)).change({});
       compose({ kind: "kept", id });
     };

@@ -17,11 +17,12 @@ const BLOCKS = /^(ADDRESS|BLOCKQUOTE|CAPTION|CENTER|D[DLT]|DIV|H[1-6R]|LI|[OU]L|
 export const isPicture = (type: string) => PICTURE.test(`data:${type};base64,`);
 export const escaped = (text: string) => text.replace(/[&<>"]/g, (sign) => `&#${sign.charCodeAt(0)};`);
 
+/** Only ever before the sanitiser: it also cuts within attributes, which makes markup of what was text. */
+const stripped = (html: string) => html.replace(/<style\b[^]*?(<\/style\s*>|$)|<(link|base|meta)\b[^<>]*>/gi, "");
+
 /** No protection: that is for the sanitiser. It only keeps the parser from meeting what the policy would report. */
 function disarmed(html: string): string {
-  return html
-    .replace(/<style\b[^]*?(<\/style\s*>|$)|<(link|base|meta)\b[^<>]*>/gi, "")
-    .replace(/<[a-z](?:"[^"]*"|'[^']*'|[^<>"'])*>/gi, (tag) => tag.replace(/"[^"]*"|'[^']*'|(?<=[\s"'/])(?:style|on[a-z]+)(?=\s*=)/gi, (word) => (/^["']/.test(word) ? word : `data-${word}`)));
+  return html.replace(/<[a-z](?:"[^"]*"|'[^']*'|[^<>"'])*>/gi, (tag) => tag.replace(/"[^"]*"|'[^']*'|(?<=[\s"'/])(?:style|on[a-z]+)(?=\s*=)/gi, (word) => (/^["']/.test(word) ? word : `data-${word}`)));
 }
 
 function setStyles(fragment: DocumentFragment) {
@@ -45,7 +46,7 @@ export const loadSanitiser = async () => void (purify ??= (await import("dompuri
 /** Harmless, in a document that loads nothing. Pictures of other servers are not shown, and keep their address in `data-src`. */
 export function cleaned(html: string): DocumentFragment {
   const options = { ALLOWED_TAGS, ALLOWED_ATTR, ADD_URI_SAFE_ATTR: ["data-style", "data-cid"], ALLOW_DATA_ATTR: false, ALLOW_ARIA_ATTR: false };
-  const fragment = purify!.sanitize(disarmed(html), { ...options, RETURN_DOM_FRAGMENT: true }) ?? new DocumentFragment();
+  const fragment = purify!.sanitize(disarmed(stripped(html)), { ...options, RETURN_DOM_FRAGMENT: true }) ?? new DocumentFragment();
   setStyles(fragment);
   for (const picture of fragment.querySelectorAll("img")) {
     const source = picture.getAttribute("src") ?? "";
@@ -66,6 +67,7 @@ export function cleaned(html: string): DocumentFragment {
 export function restored(html: string): DocumentFragment {
   const template = document.createElement("template");
   template.innerHTML = disarmed(html);
+  template.content.querySelectorAll("style, link, base, meta").forEach((element) => element.remove());
   for (const element of template.content.querySelectorAll<HTMLElement>("[data-style]")) {
     element.style.cssText = element.dataset.style!;
     delete element.dataset.style;

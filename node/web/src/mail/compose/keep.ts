@@ -2,7 +2,7 @@
 import { type IDBPDatabase, openDB } from "idb";
 
 import { ownAccount } from "../jmap/session";
-import { mayKeep } from "../offline/shelf";
+import { DRAFTS, mayKeep } from "../offline/shelf";
 import type { Draft } from "./draft";
 import { KEPT } from "./open";
 
@@ -12,7 +12,7 @@ let opened: Promise<IDBPDatabase> | undefined;
 async function using<T>(work: (database: IDBPDatabase) => Promise<T>): Promise<T | undefined> {
   if (!mayKeep()) return undefined;
   try {
-    opened ??= openDB(`posthouse-drafts-${ownAccount()}`, 1, {
+    opened ??= openDB(DRAFTS + ownAccount(), 1, {
       upgrade: (database) => ["drafts", "bytes", "known"].forEach((name) => database.createObjectStore(name)),
       blocking: () => void opened?.then((database) => database.close()),
     });

@@ -47,17 +47,39 @@ async function submissionOf({ accountId, emailId }: Draft): Promise<Submission |
   return list.at(-1);
 }
 
+/** For a message that may have gone: nothing, if it has not. Submissions are forgotten after a while; then the email tells. */
+async function outcomeOf(writing: Writing): Promise<Submission | "gone" | undefined> {
+  const { accountId, emailId } = writing.draft;
+  try {
+    writing.folders ??= await foldersOf(accountId);
+    const earlier = await submissionOf(writing.draft);
+    if (earlier) return earlier;
+    const { list: [email] } = await call<Got<{ keywords: Record<string, boolean> }>>("Email/get", { accountId, ids: [emailId], properties: ["keywords"] }, patience());
+    if (!email) return "gone";
+    return email.keywords.$draft ? undefined : { id: "", emailId: emailId!, undoStatus: "final", sendAt: "" };
+  } catch (error) {
+    if (mayWorkLater(error)) throw error;
+    const { code, message } = error as Problem;
+    if (code === "accountNotFound") return "gone";
+    // a question that is refused says nothing of the message: it is asked again
+    throw new Problem(503, code, message);
+  }
+}
+
 async function submit(writing: Writing): Promise<Submission | undefined> {
   const { accountId, sending } = writing.draft;
   if (!sending?.submitted) await writing.save();
   // the editor was taken back while it was saved
   if (writing.draft.sending !== sending || !sending) return undefined;
+  const earlier = sending.submitted ? await outcomeOf(writing) : undefined;
+  if (earlier === "gone") throw new Problem(400, "gone", t("This message may have been sent already."), t("Make sure that it was not before you send it again."));
   const { sent } = (writing.folders ??= await foldersOf(accountId));
   const { draft } = writing;
-  const earlier = sending.submitted ? await submissionOf(draft) : undefined;
   if (earlier?.undoStatus === "canceled") throw new Problem(400, "canceled", t("It was called back meanwhile."));
   if (earlier) {
-    await call("Email/set", { accountId, update: { [earlier.emailId]: filed(sent, false) } }, patience());
+    // it has gone, also if it cannot be filed
+    const filing = earlier.id && call("Email/set", { accountId, update: { [earlier.emailId]: filed(sent, false) } }, patience());
+    if (filing) await filing.catch((error: unknown) => (mayWorkLater(error) ? Promise.reject(error) : undefined));
     return earlier;
   }
   const identityId = draft.identityId || (await identities()).find((one) => isSame(one, draft.from))?.id;

@@ -4,9 +4,10 @@ import { Problem } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { call, calls, from, type Got, isPassing, type Queried, set, type SetAnswer, whole } from "../jmap/client";
 import { upload } from "../jmap/upload";
-import { beforeSignOff } from "../shell/sign-off";
+import { beforeSignOff, forgetting } from "../shell/sign-off";
 import { type Content, type Draft, emailOf, following, type Ids, type Piece, randomId, usedPieces } from "./draft";
 import { forgetDraft, keepBytes, keepDraft } from "./keep";
+import { compose } from "./open";
 
 /** Milliseconds without a change before it is saved, and most that a change waits. */
 const [QUIET, LONGEST] = [2000, 20_000];
@@ -22,8 +23,12 @@ export const pause = (round: number) => new Promise<void>((resolve) => {
 
 export const writings = new Map<string, Writing>();
 
-beforeSignOff.add(() => Promise.allSettled([...writings.values()].map((writing) => writing.save())));
+beforeSignOff.add({
+  finish: () => Promise.allSettled([...writings.values()].map((writing) => writing.save())),
+  isLeft: () => [...writings.values()].some(({ draft, isSaved }) => draft.sending || (!isSaved && draft.end !== "discarded")),
+});
 addEventListener("beforeunload", (event) => {
+  if (forgetting.signal.aborted) return;
   if ([...writings.values()].some(({ draft, isKept, isSaved }) => draft.sending || (!isKept && !isSaved))) event.preventDefault();
 });
 
@@ -158,6 +163,8 @@ export class Writing {
       } catch (error) {
         this.failures ||= 1;
         this.tell(error);
+        // it would wait where nobody sees it
+        if (this.draft.end === "closed" && !this.isSaved && !mayWorkLater(error)) compose({ kind: "kept", id: this.draft.id });
         throw error;
       }
       this.failures = 0;
@@ -200,13 +207,13 @@ export class Writing {
 
   /** Destroys the versions that an answer which never came would have told of. */
   private async tidy() {
-    const { accountId, messageId, emailId, end } = this.draft;
+    const { accountId, messageId, emailId, firstId, end } = this.draft;
     this.folders ??= await foldersOf(accountId);
     const [, { list }] = await calls<[Queried, Got<{ id: string; messageId: string[] | null }>]>([
       ["Email/query", { accountId, filter: { inMailbox: this.folders.drafts }, sort: [{ property: "receivedAt", isAscending: false }], limit: 200 }],
       ["Email/get", { accountId, "#ids": from(0, "Email/query", "/ids"), properties: ["messageId"] }],
     ], patience());
-    const others = list.filter((one) => one.messageId?.[0] === messageId && one.id !== emailId).map(({ id }) => id);
+    const others = list.filter((one) => (one.messageId?.[0] === messageId || one.id === firstId) && one.id !== emailId).map(({ id }) => id);
     const destroy = end === "discarded" && emailId ? [...others, emailId] : others;
     if (destroy.length > 0) await set("Email", { accountId, destroy }).catch((error: Problem) => (error.code === "notFound" ? undefined : Promise.reject(error)));
     await this.note({ isUntidy: false });

@@ -20,7 +20,7 @@ export const useCloseSide = () => useContext(Closes);
 
 function wordsOf(type: FolderType) {
   return {
-    Calendar: { all: t("Calendars"), add: t("New calendar"), loss: t("All events in it are deleted with it.") },
+    Calendar: { all: t("Calendars"), add: t("New calendar"), loss: t("All events in it are deleted with it, and so are tasks and notes that are kept in it.") },
     TaskList: { all: t("Lists of tasks"), add: t("New list"), loss: t("All tasks in it are deleted with it.") },
     Notebook: { all: t("Notebooks"), add: t("New notebook"), loss: t("All notes in it are deleted with it.") },
     AddressBook: { all: t("Address books"), add: t("New address book"), loss: t("All contacts in it are deleted with it.") },

@@ -13,6 +13,9 @@ type Known = Pick<Email, "id" | "mailboxIds" | "keywords">;
 /** Some messages, or all of a list, which may be a million, but for some. */
 export type Target = { account: Account; emails: Email[] } | { account: Account; listing: Listing; except: Set<string> };
 
+export const countOf = (target: Target) =>
+  ("emails" in target ? target.emails.length : (target.account.folders?.find(({ id }) => target.listing.source.folder && target.listing.source.holds(id))?.totalEmails ?? target.listing.total) - target.except.size);
+
 type Back = [ids: string[], edit: Edit][];
 
 const ROLE_NAMES: Record<Role, string> = { inbox: "INBOX", drafts: "Drafts", sent: "Sent", archive: "Archive", junk: "Junk", trash: "Trash" };
@@ -59,7 +62,8 @@ async function inTurn(target: Target, step: (emails: Known[]) => Promise<boolean
       if (work.isStopped) break;
       work.show(t("{done} of {all} done", { done: at * PORTION, all: ids.length }));
       const { list } = await call<Got<Known>>("Email/get", { accountId: target.account.id, ids: some, properties: ["mailboxIds", "keywords"] });
-      if (!(await step(list))) break;
+      // what was moved away since it was collected is not meant any more
+      if (!(await step("emails" in target ? list : list.filter(({ mailboxIds }) => Object.keys(mailboxIds).some(target.listing.source.holds))))) break;
     }
   } catch (error) {
     complain(error);
@@ -77,7 +81,7 @@ async function apply(target: Target, edit: Edit, told?: (n: number) => string) {
     if (ids.length === 0) return Promise.resolve(true);
     back.push(...inverse);
     count += ids.length;
-    return change(account, ids, edit);
+    return change(account, ids, edit, "destroy" in edit ? Object.fromEntries(emails.map(({ id, mailboxIds }) => [id, mailboxIds])) : undefined);
   };
   const sent = "emails" in target ? Promise.all(portions(target.emails).map(step)) : (await inTurn(target, step), undefined);
   if (count === 0 || !told) return;

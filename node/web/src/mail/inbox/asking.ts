@@ -6,7 +6,7 @@ export type Question =
   | { kind: "new folder"; account: Account; parent?: Folder }
   | { kind: "rename" | "move folder" | "remove" | "empty" | "share"; account: Account; folder: Folder }
   | { kind: "move"; target: Target; choose: (folder: Folder, account: Account) => void }
-  | { kind: "destroy"; run: () => void }
+  | { kind: "destroy"; count: number; run: () => void }
   | { kind: "link"; href: string; host: string; text: string }
   | { kind: "headers" | "source"; account: Account; email: Email }
   | { kind: "search"; account: Account; words: string; search: (words: string) => void };

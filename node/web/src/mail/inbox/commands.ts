@@ -1,7 +1,7 @@
 // What keys, buttons and menus do, to the ticked rows, or else the open conversation, or else the row of the cursor.
 import { compose } from "../compose/open";
 import { complain } from "../notices";
-import { destroy, file, markRead, move, star, type Target, toggleStar } from "./actions";
+import { countOf, destroy, file, markRead, move, star, type Target, toggleStar } from "./actions";
 import { ask } from "./asking";
 import { type Account, type Email, type Folder, folderOf, isUnread, type Rights } from "./data/account";
 import type { Listing } from "./data/listing";
@@ -46,7 +46,7 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
   const moveTo = (what: Target, folder: Folder, to: Account) => {
     if (to !== account || folder.id !== account.folder(listing.source.folder)?.id) leaving(what, () => move(what, folder, to));
   };
-  const forGood = may("mayRemoveItems") ? () => ask({ kind: "destroy", run: () => leaving(target!, () => destroy(target!)) }) : undefined;
+  const forGood = may("mayRemoveItems") ? () => ask({ kind: "destroy", count: countOf(target!), run: () => leaving(target!, () => destroy(target!)) }) : undefined;
   const marking = (value: boolean) => (!may("maySetSeen") ? undefined : () => {
     // it would be read again at once
     if (!value && choice.count === 0) close();

@@ -1,9 +1,10 @@
 // The way to the node: JMAP (RFC 8620) with the cookie of the sign-on.
 import { Problem, sentence } from "../../shared/api/client";
-import { said, t } from "../../shared/language";
+import { language, said, t } from "../../shared/language";
+import { start } from "../../shared/start";
 
-/** Stands for one's own account, whose id only the session object knows. */
-export const ME = "me";
+/** The id of the account that the page was made for, and of its principal. Always named: the cookie may be somebody else's by now. */
+export const ownAccount = () => `a${start.session?.id?.replaceAll("-", "")}`;
 
 export type Arguments = Record<string, unknown>;
 export type Call = [name: string, args: Arguments];
@@ -37,9 +38,9 @@ const CAPABILITIES: [RegExp, string][] = [
   [/^(AddressBook|ContactCard)/, "contacts"],
 ];
 
-/** What any answer may tell: the sign-on has ended; there is no answer; the node runs another release; the session object is another one. */
+/** What any answer may tell: the sign-on has ended; there is no answer; the node runs another release; the session object is another one; the own account is refused. */
 export const signs = new EventTarget();
-export type Sign = "signed-off" | "unreachable" | "release" | "session";
+export type Sign = "signed-off" | "unreachable" | "release" | "session" | "not-own";
 
 export function onSign(sign: Sign, listener: (value: string) => void): () => void {
   const heard = (event: Event) => listener((event as CustomEvent<string>).detail);
@@ -63,8 +64,14 @@ export async function ask(path: string, init: RequestInit = {}): Promise<Respons
     tell("signed-off", "");
     throw new Problem(401, "not_signed_on", t("You are not signed on any more."));
   }
-  const { detail } = (await response.json().catch(() => ({}))) as { detail?: string };
-  throw new Problem(response.status, "unknown", detail ? said(sentence(detail)) : t("The server answered with status {status}.", { status: response.status }));
+  throw refusalOf(response.status, await response.json().catch(() => null));
+}
+
+/** A whole request that was refused. */
+export function refusalOf(status: number, body: unknown): Problem {
+  const { detail, limit } = (body ?? {}) as { detail?: string; limit?: string };
+  if (status === 429 || limit === "maxConcurrentRequests") return new Problem(429, "busy", t("The server is busy with your other requests."), t("Try again in a little while."));
+  return new Problem(status, "unknown", detail ? said(sentence(detail)) : t("The server answered with status {status}.", { status }));
 }
 
 /** An error of a method or of one record, in words. Its `code` is the type. */
@@ -76,13 +83,25 @@ export function problemOf({ type, description }: SetError): Problem {
     stateMismatch: t("It has been changed elsewhere meanwhile."),
     serverUnavailable: t("The mailbox cannot be reached at the moment. Try again in a little while."),
   };
-  const other = type === "forbidden" ? t("You do not have the right to do this.") : t("The server has refused it ({type}).", { type });
-  const message = known[type] ?? (description ? said(sentence(description)) : other);
+  const general: Record<string, string | undefined> = {
+    forbidden: t("You do not have the right to do this."),
+    forbiddenFrom: t("You may not send from this address."),
+    forbiddenMailFrom: t("You may not send from this address."),
+    forbiddenToSend: t("You may not send this message."),
+    rateLimit: t("You have sent too much in a short time. Try again later."),
+    tooLarge: t("It is too large."),
+    tooManyRecipients: t("The message has too many recipients."),
+    alreadyExists: t("It is there already."),
+  };
+  const told = sentence(description ?? "");
+  // the server speaks English: what is not translated follows what can be said of its type
+  const lead = language !== "en" && said(told) === told && general[type];
+  const message = known[type] ?? (!told ? general[type] ?? t("The server has refused it ({type}).", { type }) : lead ? `${lead} (${told})` : said(told));
   return new Problem(type === "serverUnavailable" ? 503 : 400, type, message);
 }
 
 /** Whether the same may work later. */
-export const isPassing = (error: unknown) => error instanceof Problem && (error.status === 0 || error.status === 401 || error.status >= 500);
+export const isPassing = (error: unknown) => error instanceof Problem && ([0, 401, 429].includes(error.status) || error.status >= 500);
 
 /** The value at `path` in the answer to the call with this place in the request: `{ "#ids": from(0, "Email/query", "/ids") }`. */
 export const from = (call: number, name: string, path: string) => ({ resultOf: String(call), name, path });
@@ -91,13 +110,14 @@ export const from = (call: number, name: string, path: string) => ({ resultOf: S
 export async function settled(calls: Call[], init: RequestInit = {}): Promise<unknown[]> {
   const needed = CAPABILITIES.filter(([pattern]) => calls.some(([name]) => pattern.test(name))).map(([, name]) => name);
   const using = ["core", ...needed].map((name) => `urn:ietf:params:jmap:${name}`).concat("urn:posthouse:jmap");
-  const methodCalls = calls.map(([name, args], at) => [name, { accountId: ME, ...args }, String(at)]);
+  const methodCalls = calls.map(([name, args], at) => [name, { accountId: ownAccount(), ...args }, String(at)]);
   const headers = { "Content-Type": "application/json", ...init.headers };
   const response = await ask("/jmap/api", { ...init, method: "POST", headers, body: JSON.stringify({ using, methodCalls }) });
   const { methodResponses, sessionState } = (await response.json()) as { methodResponses: [string, unknown, string][]; sessionState: string };
   tell("session", sessionState);
-  return calls.map((_, at) => {
+  return calls.map(([, { accountId = ownAccount() }], at) => {
     const [name, answer] = methodResponses.find(([, , id]) => id === String(at))!;
+    if (name === "error" && (answer as SetError).type === "accountNotFound" && accountId === ownAccount()) tell("not-own", "");
     return name === "error" ? problemOf(answer as SetError) : answer;
   });
 }

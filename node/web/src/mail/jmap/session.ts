@@ -1,16 +1,14 @@
 import { useQuery } from "@tanstack/react-query";
 
-import { start } from "../../shared/start";
 import { queries } from "../queries";
-import { ask, onSign } from "./client";
+import { ask, onSign, ownAccount } from "./client";
+
+export { ownAccount };
 
 export interface Account { name: string; isPersonal: boolean; accountCapabilities: Record<string, Record<string, unknown> | undefined> }
 export interface JmapSession { state: string; username: string; capabilities: Record<string, Record<string, unknown>>; accounts: Record<string, Account> }
 
 const QUERY = { queryKey: ["jmap-session"], queryFn: async () => (await (await ask("/jmap/session")).json()) as JmapSession, staleTime: Infinity };
-
-/** The id of the own account, and of the own principal. Known before the session object is. */
-export const ownAccount = () => `a${start.session?.id?.replaceAll("-", "")}`;
 
 /** The session object: limits, and the accounts of others that are open. The first screen does without it. */
 export const useJmapSession = (enabled = true) => useQuery({ ...QUERY, enabled }).data;

@@ -1,6 +1,6 @@
-import { Problem, sentence } from "../../shared/api/client";
-import { said, t } from "../../shared/language";
-import { signs } from "./client";
+import { Problem } from "../../shared/api/client";
+import { t } from "../../shared/language";
+import { refusalOf, signs } from "./client";
 
 export interface Uploaded { blobId: string; type: string; size: number }
 
@@ -19,8 +19,7 @@ export function upload(accountId: string, bytes: Blob, progress?: (share: number
       const { status } = request;
       if (status < 300) return resolve(request.response as Uploaded);
       if (status === 401) signs.dispatchEvent(new CustomEvent("signed-off"));
-      const detail = (request.response as { detail?: string } | null)?.detail;
-      reject(new Problem(status, "unknown", detail ? said(sentence(detail)) : t("The server answered with status {status}.", { status })));
+      reject(refusalOf(status, request.response));
     };
     signal?.addEventListener("abort", () => request.abort());
     request.send(bytes);

@@ -1,4 +1,4 @@
-// Notes are saved as one types. Until the server has a text, this tab keeps it, also over a reload, and tries again.
+// Notes are saved as one types. Until the server has a text, this tab keeps it, also over a reload where that is allowed, and tries again.
 import { useSyncExternalStore } from "react";
 
 import { Problem } from "../../shared/api/client";
@@ -8,6 +8,7 @@ import { changing, create, findAll, update } from "../groupware/records";
 import { call, type Got, isPassing } from "../jmap/client";
 import { ownAccount } from "../jmap/session";
 import { notify } from "../notices";
+import { mayKeep } from "../offline/shelf";
 import { queries } from "../queries";
 import { beforeSignOff, forgetting } from "../shell/sign-off";
 
@@ -52,7 +53,7 @@ function keep(key: string, note: Unsaved | undefined) {
   const { [key]: _, ...others } = unsaved;
   unsaved = note ? { ...others, [key]: note } : others;
   try {
-    if (!forgetting.signal.aborted) sessionStorage.setItem(shelf(), JSON.stringify(unsaved));
+    if (mayKeep()) sessionStorage.setItem(shelf(), JSON.stringify(unsaved));
   } catch {
     // without room there it is still in memory, and the browser asks before the tab is closed
   }
@@ -135,8 +136,9 @@ function subscribe(listener: () => void) {
 
 export const useUnsaved = () => useSyncExternalStore(subscribe, () => unsaved);
 
-beforeSignOff.add(saveNow);
+const isLeft = () => Object.keys(unsaved).length > 0;
+beforeSignOff.add({ finish: saveNow, isLeft });
 addEventListener("online", () => void saveNow());
-addEventListener("beforeunload", (event) => Object.keys(unsaved).length > 0 && event.preventDefault());
+addEventListener("beforeunload", (event) => isLeft() && !forgetting.signal.aborted && event.preventDefault());
 document.addEventListener("visibilitychange", () => void saveNow());
 saveIn(0);

@@ -30,6 +30,8 @@ export async function keepBodies() {
     await cache.delete(viewAddress(account.id, key.split(" ")[1]), { ignoreSearch: true });
     await database.delete("details", key);
   }
+  // the texts go when a sign-on ends
+  if ((await cache.keys()).length === 0) there.clear();
   for (const some of portions(ids.filter((id) => !there.has(keyOf(id))), 10)) {
     for (const details of (await call<Got<Details>>("Email/get", { ids: some, properties: DETAILS })).list) {
       const address = viewAddress(account.id, details.id);

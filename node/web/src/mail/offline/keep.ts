@@ -1,11 +1,13 @@
 // Makes the pages work without a connection. Loaded after the first screen.
+import { removeWorker } from "../../shared/worker";
 import { type Change, version } from "../inbox/data/account";
 import { listings } from "../inbox/data/listing";
 import { arrived, enqueue, waiting } from "../inbox/data/queue";
-import { removeDatabase, removeWorker } from "../shell/sign-off";
-import { reachable } from "../shell/state";
+import { ownAccount } from "../jmap/client";
+import { removeDatabase } from "../shell/sign-off";
+import { reachable, signedOff } from "../shell/state";
 import { keepBodies } from "./bodies";
-import { mayKeep, PREFIX, shelf, shelfName, storeList } from "./shelf";
+import { DRAFTS, mayKeep, PREFIX, shelf, storeList } from "./shelf";
 
 /** Where the worker looks for the page. */
 const PAGE = "posthouse-page";
@@ -27,21 +29,33 @@ function later(milliseconds: number, work: () => Promise<unknown>): () => void {
 
 /** Of whoever was signed on here before, or all. */
 async function removeOthers() {
-  const isOther = (name = "") => name.startsWith(PREFIX) && !(mayKeep() && name === shelfName());
+  const isOther = (name = "") => [PREFIX, DRAFTS].some((prefix) => name.startsWith(prefix) && !(mayKeep() && name === prefix + ownAccount()));
   for (const { name } of await indexedDB.databases()) if (isOther(name)) await removeDatabase(name!);
   for (const name of await caches.keys()) if (isOther(name)) await caches.delete(name);
 }
 
-/** Changes that an earlier page could not send are sent by this one. */
+/** Does `work` as soon as a tab is no more: each has a lock while it lives. */
+const inPlaceOf = (tab: string | undefined, work: () => Promise<unknown>) => ("locks" in navigator ? navigator.locks.request(`posthouse-tab-${tab}`, work) : work());
+
+/** Changes that a tab could not send before it went are sent by this one. */
 async function keepChanges() {
   const database = await shelf();
-  let stored = new Set<Change>(await database.getAll("changes"));
-  for (const change of stored) void enqueue(change);
+  const tab = `${Date.now()} ${Math.random()}`;
+  await new Promise((held) => void inPlaceOf(tab, () => new Promise(() => held(undefined))));
+  const adopt = async (gone: string | undefined) => {
+    const { store, done } = database.transaction("changes", "readwrite");
+    const left = (await store.getAll()).filter((change) => change.tab === gone);
+    for (const change of left) void store.put({ ...change, tab });
+    await done;
+    for (const change of left) void enqueue(change);
+  };
+  for (const other of new Set((await database.getAll("changes")).map((change) => change.tab))) inPlaceOf(other, () => adopt(other)).catch(() => undefined);
+  let stored = new Set<Change>();
   const store = later(0, async () => {
     const [before, now] = [stored, new Set(waiting.get())];
     const { store, done } = database.transaction("changes", "readwrite");
     for (const change of before) if (!now.has(change)) void store.delete(change.key);
-    for (const change of now) if (!before.has(change)) void store.put(change);
+    for (const change of now) if (!before.has(change)) void store.put({ ...change, tab });
     await done;
     stored = now;
   });
@@ -76,7 +90,7 @@ async function keepPages() {
   }
   // only now: the page must not name files that the worker lacks
   const page = await fetch("/");
-  if (page.ok && mayKeep()) await (await caches.open(PAGE)).put("/", page);
+  if (page.ok && mayKeep() && !signedOff.get()) await (await caches.open(PAGE)).put("/", page);
 }
 
 export async function keep() {
@@ -86,12 +100,17 @@ export async function keep() {
   await removeOthers();
   let hasPages = false;
   const refresh = later(2000, async () => {
-    if (!reachable.get() || !mayKeep()) return;
+    if (!reachable.get() || signedOff.get() || !mayKeep()) return;
     if (!hasPages) await keepPages();
     hasPages = true;
     await keepBodies();
   });
   arrived.subscribe(() => hasPages && refresh());
+  // the pages were removed when the sign-on ended
+  signedOff.subscribe(() => {
+    hasPages = false;
+    refresh();
+  });
   reachable.subscribe(refresh);
   refresh();
 }

@@ -15,7 +15,8 @@ interface Shelf extends DBSchema {
   lists: { key: string; value: { ids: string[]; emails: Email[]; threads: Thread[]; saved: number }; indexes: { saved: number } };
   /** By account and id. */
   details: { key: string; value: Details };
-  changes: { key: string; value: Change };
+  /** Each with the tab that sends it. */
+  changes: { key: string; value: Change & { tab?: string } };
 }
 
 /** Lists that are kept, each with up to a window of rows. */
@@ -24,6 +25,8 @@ const LISTS = 10;
 /** Databases and caches of the mail begin so; the account of whoever is signed on follows. */
 export const PREFIX = "posthouse-mail-";
 export const shelfName = () => PREFIX + ownAccount();
+/** The same for the database of drafts. */
+export const DRAFTS = "posthouse-drafts-";
 
 /** Not at a public computer, nor where the company forbids it: the node says both in one. */
 export const mayKeep = () => appearance().allow?.offline !== false && !forgetting.signal.aborted;

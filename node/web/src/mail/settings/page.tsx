@@ -9,6 +9,7 @@ import { AccountPage } from "../../shared/account/account";
 import { SharingPage } from "../../shared/account/sharing";
 import { SortingPage } from "../../shared/account/sorting";
 import { t } from "../../shared/language";
+import { forget, loss } from "../shell/sign-off";
 import { GeneralPage } from "./general";
 
 const IdentitiesPage = lazy(() => import("../compose/identities"));
@@ -20,7 +21,7 @@ const PARTS = [
   { path: "/settings/waiting", label: t("Waiting messages"), page: <WaitingPage /> },
   { path: "/settings/rules", label: t("Rules and out of office"), page: <SortingPage /> },
   { path: "/settings/sharing", label: t("Shared mail and deputies"), page: <SharingPage /> },
-  { path: "/settings/account", label: t("Your account"), page: <AccountPage signedOff={() => location.assign("/")} /> },
+  { path: "/settings/account", label: t("Your account"), page: <AccountPage signedOff={forget} loss={loss} /> },
 ];
 
 export default function SettingsPage() {

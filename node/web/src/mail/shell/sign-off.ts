@@ -1,27 +1,51 @@
 import { api, Problem } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { stayOff } from "../../shared/ticket";
+import { removeWorker } from "../../shared/worker";
 import { notify } from "../notices";
 
 const tabs = new BroadcastChannel("posthouse-sign-off");
+const after = (milliseconds: number) => new Promise((resolve) => setTimeout(resolve, milliseconds));
 /** How long the browser or the node is waited for. */
-const patiently = (work: Promise<unknown>) => Promise.race([work, new Promise((resolve) => setTimeout(resolve, 3000))]);
+const patiently = (work: Promise<unknown>) => Promise.race([work, after(3000)]);
 
 function leave() {
   stayOff();
   location.assign("/");
 }
 
-/** What is to be finished while the sign-on still holds. */
-export const beforeSignOff = new Set<() => Promise<unknown>>();
+/** What is to be finished while the sign-on still holds, and whether the node lacks some of it. */
+export const beforeSignOff = new Set<{ finish: () => Promise<unknown>; isLeft: () => boolean }>();
+const finish = () => Promise.allSettled([...beforeSignOff].map((one) => one.finish()));
+const isLeft = () => [...beforeSignOff].some((one) => one.isLeft());
+let isLeftElsewhere = false;
 /** Tells whoever stores things in the browser to stop. */
 export const forgetting = new AbortController();
 
-tabs.onmessage = () => {
+/** This tab stores nothing more, and does not ask before it is left. */
+export function letGo() {
   forgetting.abort();
   sessionStorage.clear();
-  leave();
+}
+
+tabs.onmessage = ({ data }: MessageEvent<"finish" | "left" | "forget">) => {
+  if (data === "left") isLeftElsewhere = true;
+  else if (data === "forget") {
+    letGo();
+    leave();
+  } else if (isLeft()) {
+    tabs.postMessage("left");
+    void finish();
+  }
 };
+
+/** Saves what can be saved. Says what signing off would destroy all the same, in this tab or another one. */
+export async function loss(): Promise<string | undefined> {
+  isLeftElsewhere = false;
+  tabs.postMessage("finish");
+  await patiently(Promise.all([finish(), after(250)]));
+  return isLeft() || isLeftElsewhere ? t("Some drafts, notes or changes are not saved yet. They are lost if you sign off now.") : undefined;
+}
 
 export const removeDatabase = (name: string) => new Promise((resolve) => {
   const request = indexedDB.deleteDatabase(name);
@@ -29,15 +53,10 @@ export const removeDatabase = (name: string) => new Promise((resolve) => {
   request.onsuccess = request.onerror = request.onblocked = resolve;
 });
 
-export async function removeWorker() {
-  await Promise.all((await navigator.serviceWorker.getRegistrations()).map((worker) => worker.unregister()));
-  await Promise.all((await caches.keys()).map((name) => caches.delete(name)));
-}
-
 /** Removes everything that the pages have stored in this browser, and leaves them in all tabs. */
-async function forget() {
+export async function forget() {
   forgetting.abort();
-  tabs.postMessage(null);
+  tabs.postMessage("forget");
   const removals = [
     async () => [localStorage, sessionStorage].forEach((storage) => storage.clear()),
     async () => Promise.all((await indexedDB.databases()).map(({ name }) => removeDatabase(name!))),
@@ -48,7 +67,12 @@ async function forget() {
 }
 
 export async function signOff() {
-  await patiently(Promise.allSettled([...beforeSignOff].map((finish) => finish())));
+  const text = await loss();
+  if (!text) return end();
+  notify({ text: `${t("You are still signed on.")} ${text}`, isError: true, seconds: 60, action: { label: t("Sign off anyway"), run: end } });
+}
+
+async function end() {
   try {
     await api("delete", "/session");
   } catch (error) {

@@ -16,10 +16,9 @@ import { Devices } from "./devices";
 import { ChangePassword } from "./password";
 import { Rooms } from "./rooms";
 import { SecondFactor } from "./second-factor";
-import { SignOutEverywhere } from "./sign-out";
+import { type Leaving, SignOutEverywhere } from "./sign-out";
 
-/** `signedOff` leads to the sign-on of the program that shows the page. */
-export function AccountPage({ signedOff, about }: { signedOff: () => unknown; about?: ReactNode }) {
+export function AccountPage({ about, ...leaving }: Leaving & { about?: ReactNode }) {
   const session = useSession().data;
   const failures = useQuery({ queryKey: ["own-failures"], queryFn: () => api("get", "/session/failures") });
   if (!session) return null;
@@ -30,7 +29,7 @@ export function AccountPage({ signedOff, about }: { signedOff: () => unknown; ab
     [t("May administer"), rightsLabel(session.rights)],
   ];
   return (
-    <Page title={t("Your account")} actions={<SignOutEverywhere signedOff={signedOff} />} about={about}>
+    <Page title={t("Your account")} actions={<SignOutEverywhere {...leaving} />} about={about}>
       <Paper withBorder p="md">
         <SimpleGrid cols={{ base: 1, xs: 2, sm: 4 }}>
           {facts.map(([label, value]) => (

@@ -5,20 +5,30 @@ import { useState } from "react";
 import { api } from "../api/client";
 import { t } from "../language";
 import { Confirm } from "../parts/feedback";
+import { removeWorker } from "../worker";
+
+export interface Leaving {
+  /** Leads to the sign-on of the program that shows the page. */
+  signedOff: () => unknown;
+  /** Saves what can be saved, and says what would be lost all the same. */
+  loss?: () => Promise<string | undefined>;
+}
 
 /** For a lost device, or a browser that was left open. */
-export function SignOutEverywhere({ signedOff }: { signedOff: () => unknown }) {
+export function SignOutEverywhere({ signedOff, loss }: Leaving) {
   const [asking, setAsking] = useState(false);
   const end = useMutation({
     mutationFn: () => api("post", "/session/sign-out"),
-    onSuccess: signedOff,
+    onSuccess: () => removeWorker().then(signedOff),
   });
+  const look = useMutation({ mutationFn: async () => loss?.(), networkMode: "always" });
   return (
     <>
-      <Button variant="default" onClick={() => setAsking(true)}>{t("Sign off everywhere")}</Button>
-      <Confirm opened={asking} title={t("Sign off everywhere?")} action={t("Sign off everywhere")} busy={end.isPending} error={end.error}
+      <Button variant="default" onClick={() => { setAsking(true); look.mutate(); }}>{t("Sign off everywhere")}</Button>
+      <Confirm opened={asking} title={t("Sign off everywhere?")} action={t("Sign off everywhere")} busy={look.isPending || end.isPending} error={end.error}
         onConfirm={() => end.mutate()} onClose={() => setAsking(false)}>
         <Text>{t("All your sessions end: in all browsers, this one too, and in all mail programs. Programs that know a password sign on again by themselves.")}</Text>
+        {look.data && <Text fw={700} role="alert">{look.data}</Text>}
       </Confirm>
     </>
   );

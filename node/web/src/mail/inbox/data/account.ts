@@ -48,6 +48,8 @@ export interface Change {
   accountId: string;
   ids: string[];
   edit: Edit;
+  /** With `destroy`: the folders that each was seen in. One that has left them since is spared. */
+  seenIn?: Record<string, Email["mailboxIds"]>;
 }
 
 /** Most ids in one `/get` or `/set`. */

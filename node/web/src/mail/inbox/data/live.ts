@@ -10,7 +10,7 @@ import { nameOf, subjectOf } from "../words";
 import { accountOf, accounts, folderOf, isUnread, version } from "./account";
 import { loadFolders } from "./headers";
 import { listings } from "./listing";
-import { arrived, catchUp, work } from "./queue";
+import { arrived, catchUp, waiting, work } from "./queue";
 
 function announce() {
   const { account, emails } = arrived.get()!;
@@ -33,7 +33,7 @@ function catchUpAll() {
 export async function beginMail() {
   version.subscribe(() => unread.set(accountOf().folder("inbox")?.unreadEmails ?? 0));
   arrived.subscribe(announce);
-  beforeSignOff.add(work);
+  beforeSignOff.add({ finish: work, isLeft: () => waiting.get().length > 0 });
   await (isMail(location.pathname) ? listingAt(place.get()).look() : loadFolders(accountOf()));
   onNews(["Email", "Mailbox"], (id) => (id ? accounts.has(id) && void catchUp(accountOf(id)) : catchUpAll()));
   reachable.subscribe(() => reachable.get() && catchUpAll());

@@ -1,7 +1,8 @@
 // Changes go to the node one after the other, and the node's changes come between them: so no answer overtakes another.
 import { Problem } from "../../../shared/api/client";
+import { plural } from "../../../shared/language";
 import { call, type Changed, from, type Got, isPassing, problemOf, type SetAnswer, settled } from "../../jmap/client";
-import { complain } from "../../notices";
+import { complain, notify } from "../../notices";
 import { signal } from "../../shell/signal";
 import { type Account, accountOf, type Change, changed, type Edit, type Email, type Folder, HEADER, type Thread, tick } from "./account";
 import { folderCall } from "./headers";
@@ -38,9 +39,9 @@ export function enqueue(change: Change): Promise<boolean> {
 }
 
 /** At most a portion of ids. */
-export function change(account: Account, ids: string[], edit: Edit): Promise<boolean> {
+export function change(account: Account, ids: string[], edit: Edit, seenIn?: Change["seenIn"]): Promise<boolean> {
   const key = `${Date.now()} ${String(++count).padStart(9, "0")} ${Math.random()}`;
-  return enqueue({ key, accountId: account.id, ids, edit });
+  return enqueue({ key, accountId: account.id, ids, edit, seenIn });
 }
 
 /** Asks what has changed in an account. */
@@ -65,16 +66,31 @@ export function work(): Promise<void> {
   }));
 }
 
+/** Looks first, and destroys only if nothing has changed since it looked. Tells which were moved meanwhile. */
+async function destroyUnmoved(change: Change, tries = 5): Promise<[SetAnswer, string[]]> {
+  const { accountId, ids, seenIn } = change;
+  const { list, state } = await call<Got<Email>>("Email/get", { accountId, ids, properties: ["mailboxIds"] });
+  const moved = list.filter(({ id, mailboxIds }) => Object.keys(mailboxIds).some((folder) => !seenIn?.[id]?.[folder])).map(({ id }) => id);
+  try {
+    return [await call<SetAnswer>("Email/set", { accountId, ifInState: state, destroy: list.map(({ id }) => id).filter((id) => !moved.includes(id)) }), moved];
+  } catch (error) {
+    if (tries > 1 && error instanceof Problem && error.code === "stateMismatch") return destroyUnmoved(change, tries - 1);
+    throw error;
+  }
+}
+
 async function send(change: Change) {
   const { accountId, ids, edit } = change;
   const patch = "folder" in edit ? { mailboxIds: { [edit.folder]: true } } : "keyword" in edit && { [`keywords/${edit.keyword}`]: edit.value || null };
   let refused: string[];
   try {
-    const answer = await call<SetAnswer>("Email/set", { accountId, ...(patch ? { update: Object.fromEntries(ids.map((id) => [id, patch])) } : { destroy: ids }) });
+    const update = Object.fromEntries(ids.map((id) => [id, patch]));
+    const [answer, moved] = patch ? [await call<SetAnswer>("Email/set", { accountId, update }), []] : await destroyUnmoved(change);
+    if (moved.length > 0) notify({ text: plural(moved.length, "{n} message was moved meanwhile, and is not deleted", "{n} messages were moved meanwhile, and are not deleted") });
     // what is gone needs no change, and an answer that was lost leads here too
     const errors = Object.entries({ ...answer.notUpdated, ...answer.notDestroyed }).filter(([, error]) => error.type !== "notFound");
     if (errors.length > 0) complain(problemOf(errors[0][1]));
-    refused = errors.map(([id]) => id);
+    refused = [...errors.map(([id]) => id), ...moved];
   } catch (error) {
     if (isPassing(error)) throw error;
     complain(error);

@@ -3,7 +3,7 @@ import "../../more-styles";
 import { Code, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 
-import { t } from "../../../shared/language";
+import { plural, t } from "../../../shared/language";
 import { ProblemAlert } from "../../../shared/parts/feedback";
 import { ask, downloadAddress } from "../../jmap/client";
 import type { Question } from "../asking";
@@ -47,7 +47,11 @@ export default function Dialogs({ question }: { question: Question }) {
     case "search": return <SearchForm {...question} />;
     case "headers": case "source": return <Source {...question} isWhole={question.kind === "source"} />;
     case "destroy":
-      return <Form title={t("Delete for good?")} action={t("Delete")} isGrave run={question.run}><Text>{t("This cannot be undone.")}</Text></Form>;
+      return (
+        <Form title={t("Delete for good?")} action={t("Delete")} isGrave run={question.run}>
+          <Text>{plural(question.count, "{n} message is deleted for good.", "{n} messages are deleted for good.")} {t("This cannot be undone.")}</Text>
+        </Form>
+      );
     case "link":
       return (
         <Form title={t("This link leads elsewhere")} action={t("Open it anyway")} isGrave run={() => void open(question.href, "_blank", "noopener,noreferrer")}>
