@@ -106,7 +106,7 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
               {fold && <Menu.Item onClick={fold}>{t("Fold")}</Menu.Item>}
               {folder?.myRights.maySetSeen && <Menu.Item onClick={() => void markRead(alone, false)}>{t("Mark as unread")}</Menu.Item>}
               {folder?.myRights.mayRemoveItems && (
-                <Menu.Item onClick={() => void (hasTrash ? file(alone, "trash") : ask({ kind: "destroy", run: () => void destroy(alone) }))}>{t("Delete this message")}</Menu.Item>
+                <Menu.Item onClick={() => void (hasTrash ? file(alone, "trash") : ask({ kind: "destroy", count: 1, run: () => void destroy(alone) }))}>{t("Delete this message")}</Menu.Item>
               )}
               {isDark && (
                 <Menu.Item onClick={() => setWishes({ ...wishes, dark: seen?.sheet === "dark" ? 0 : 2 })}>{seen?.sheet === "dark" ? t("Show on white") : t("Show dark")}</Menu.Item>
