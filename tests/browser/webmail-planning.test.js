@@ -198,6 +198,7 @@ test("a colleague and a room are invited at a time that all have, and the collea
   await bob.page.getByRole("main").getByText(/Budget/).first().click();
   const invitation = bob.page.getByRole("region", { name: "Invitation" });
   await invitation.getByText(/11:00\s*–\s*12:00 \(Europe\/Berlin\)/).waitFor();
+  await invitation.getByText("Pine room").waitFor();
   await invitation.getByText("At the same time: Call with Lisbon").waitFor();
   await shot(bob.page, "webmail-invitation");
   await assertAccessible(bob.page);

@@ -4,7 +4,7 @@ import { Temporal } from "temporal-polyfill";
 import type { Folder } from "../groupware/folders";
 import { difference, type Keyed, orNull, type Patch } from "../groupware/records";
 import type { Subject } from "./changes";
-import { type Alert, type CalendarEvent, hasGuests, type Identity, isOrganiser, type Participant } from "./events";
+import { type Alert, type CalendarEvent, hasGuests, type Identity, isOrganiser, nameOf, type Participant } from "./events";
 import { type Repeat, repeatOf, ruleOf, weekdaysMoved } from "./rule";
 import { daysBetween, knownZone, lastDay, type Local, type Times, timesIn, type Timing, timingOf } from "./time";
 
@@ -55,6 +55,12 @@ export function startingAt(draft: Draft, start: Local): Draft {
   const follows = typeof repeat === "object" && repeat.weekdays.join() === String(draft.start.dayOfWeek);
   const days = daysBetween(draft.start.toPlainDate(), start.toPlainDate());
   return { ...draft, start, end: start.add(draft.start.until(draft.end)), repeat: follows ? { ...repeat, weekdays: weekdaysMoved(repeat.weekdays, days) } : repeat };
+}
+
+/** With other guests. The place is that of the rooms among them, unless somebody has typed another. */
+export function inviting(draft: Draft, participants: Keyed<Participant>): Draft {
+  const rooms = (all: Keyed<Participant>) => Object.values(all).filter(({ kind }) => kind === "location").map(nameOf).join(", ");
+  return { ...draft, participants, place: draft.place === rooms(draft.participants) ? rooms(participants) : draft.place };
 }
 
 /** Who invites is among the participants as soon as anybody is. */

@@ -11,7 +11,7 @@ import { newKey } from "../groupware/records";
 import { queries } from "../queries";
 import { Tool } from "../shell/icon";
 import { addEvent, changeEvent } from "./changes";
-import { changesOf, type Draft, draftOf, type Editing, startingAt, timesOf, withOrganiser } from "./draft";
+import { changesOf, type Draft, draftOf, type Editing, inviting, startingAt, timesOf, withOrganiser } from "./draft";
 import { type Alert, alertText, hasGuests, identitiesOf } from "./events";
 import { Availability } from "./availability";
 import { GuestEditor } from "./guests";
@@ -113,7 +113,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
             )}
           </div>
           <div className="gw-form">
-            {!isGuest && <GuestEditor meeting={meeting} me={me} onChange={(participants) => change({ participants })} participants={draft.participants} />}
+            {!isGuest && <GuestEditor meeting={meeting} me={me} onChange={(participants) => setDraft(inviting(draft, participants))} participants={draft.participants} />}
             {!isGuest && hasGuests(meeting) && !isBackwards && (
               <Availability participants={meeting.participants!} times={times} zone={knownZone(draft.zone) ?? zone} stored={subject?.event}
                 onChoose={(start) => setDraft(startingAt(draft, start))} />
