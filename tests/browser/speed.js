@@ -71,7 +71,8 @@ function watch(what) {
     results: () => document.querySelector(".mail-chips") && document.querySelector(".mail-row-subject") && document.querySelector(".mail-rows"),
   }[what];
   const before = look();
-  globalThis.measured = new Promise((resolve) => addEventListener("keydown", ({ timeStamp }) => {
+  globalThis.measured = new Promise((resolve, reject) => addEventListener("keydown", ({ timeStamp }) => {
+    setTimeout(() => reject(new Error(`no other ${what} after a minute`)), 60_000);
     const check = () => (look() && look() !== before ? setTimeout(() => resolve(performance.now() - timeStamp)) : requestAnimationFrame(check));
     requestAnimationFrame(check);
   }, { once: true, capture: true }));

@@ -122,6 +122,10 @@ async fn file(context: Option<Arc<Context>>, request: Parts) -> Response {
         return StatusCode::NOT_FOUND.into_response();
     }
     match (Files::get(name).filter(|_| !name.ends_with(".html")), context) {
+        (Some(file), _) if name == "sw.js" => {
+            let policy = [(header::CONTENT_SECURITY_POLICY, headers::WORKER_POLICY)];
+            (policy, asset(name, file, &request.headers).await).into_response()
+        }
         (Some(file), _) => asset(name, file, &request.headers).await,
         (None, _) if name.starts_with("assets/") => StatusCode::NOT_FOUND.into_response(),
         (None, Some(context)) => placed(&context, &request),

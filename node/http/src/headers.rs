@@ -17,6 +17,10 @@ pub const REQUEST_HEADER: &str = "x-posthouse-request";
 const API_POLICY: &str =
     "default-src 'none'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
 
+/// A service worker runs under the policy of its own script, and has to fetch what it keeps.
+pub(crate) const WORKER_POLICY: &str =
+    "default-src 'none'; connect-src 'self'; frame-ancestors 'none'";
+
 /// Headers of every answer. HSTS without subdomains: they may be anybody's.
 const FIXED: [(HeaderName, &str); 7] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
