@@ -274,6 +274,60 @@ test("a draft outlasts a reload and a node that fails, is there once, and can be
   await page.unrouteAll();
 });
 
+test("a closed draft that is refused opens again, and signing off asks before it is lost", async () => {
+  await home();
+  const methodResponses = [["Email/set", { notCreated: { draft: { type: "overQuota" } } }, "0"]];
+  let close;
+  const closed = new Promise((resolve) => (close = resolve));
+  await page.route(API, async (route) => {
+    if (!route.request().postData().includes('"create":{"draft"')) return route.fallback();
+    await closed;
+    return route.fulfill({ json: { methodResponses, sessionState: "" } });
+  });
+  await write("No room", "Worth keeping.");
+  await page.keyboard.press("Escape");
+  await gone();
+  close();
+  await editor.getByRole("alert").getByText("The mailbox is full.").waitFor();
+  await text().getByText("Worth keeping.").waitFor();
+
+  await page.getByRole("button", { name: "Menu of Anna Example" }).click();
+  await page.getByRole("menuitem", { name: "Sign off" }).click();
+  await page.getByRole("button", { name: "Sign off anyway" }).waitFor();
+  await page.unrouteAll();
+  await text().press("Control+s");
+  await until(async () => (await mail(anna, "drafts", "No room"))[0]?.text.includes("Worth keeping."));
+
+  // as browsers write it that leave angle brackets in attributes
+  const titles = await text().evaluate((element) => {
+    element.innerHTML = '<div title="<meta ">one</div><div title="><u>">two</div>';
+    return [...element.querySelectorAll("*")].map(({ title }) => title);
+  });
+  assert.deepEqual(titles, ["<meta ", "><u>"]);
+  await page.keyboard.press("Escape");
+  await gone();
+});
+
+test("a message whose answer was lost goes once, also if the node refuses to tell or has forgotten", async () => {
+  await home();
+  let [asked, submitted] = [0, 0];
+  await page.route(API, (route) => {
+    const body = route.request().postData();
+    if (body.includes("EmailSubmission/set")) submitted += 1;
+    if (!body.includes("EmailSubmission/query")) return route.fallback();
+    const methodResponses = [["EmailSubmission/query", { ids: [] }, "0"], ["EmailSubmission/get", { list: [] }, "1"]];
+    return route.fulfill(++asked === 1 ? { status: 403 } : { json: { methodResponses, sessionState: "" } });
+  });
+  await write("Only once", "Please pay.");
+  const lost = loseAnswerTo("EmailSubmission/set");
+  await button("Send").click();
+  await lost;
+  await page.getByText("The message is sent.").waitFor();
+  await gone();
+  assert.deepEqual([asked, submitted, (await submissions("Only once")).length], [2, 0, 1]);
+  await page.unrouteAll();
+});
+
 test("sending is undone before the draft opens, and a message waits for its time", async () => {
   await call(anna, "Preferences/set", { update: { singleton: { undoSeconds: 30, plainText: true } } });
   await home();

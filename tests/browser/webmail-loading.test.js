@@ -141,3 +141,49 @@ test("a public computer keeps nothing; an ended sign-on and a new release are sa
   await page.unrouteAll({ behavior: "ignoreErrors" });
   await finish(chen);
 });
+
+test("whoever comes next finds nothing of the last one, however the sign-on ended", async () => {
+  const chen = await reader(browser, "chen", { serviceWorkers: "allow" });
+  const { page, context } = chen;
+  const headers = { "x-posthouse-request": "1" };
+  const keepsPage = () => page.evaluate(async () => !!(await caches.match("/", { ignoreVary: true })));
+  const comeIn = async () => {
+    await chen.signOn();
+    await chen.visit();
+    await until(keepsPage);
+  };
+  const isClosed = () => until(async () => (await stored(page)).workers === 0 && !(await keepsPage()));
+  await chen.put("inbox", { subject: "Private", isRead: true });
+
+  await comeIn();
+  await context.clearCookies();
+  await chen.row(/Private/).click();
+  await page.getByRole("dialog", { name: "Sign on again" }).waitFor();
+  await isClosed();
+
+  await comeIn();
+  await page.goto("about:blank");
+  await context.clearCookies();
+  await page.goto(`${URL}/`);
+  await page.getByRole("heading", { name: "Sign on" }).waitFor();
+  await isClosed();
+
+  await comeIn();
+  await page.goto(`${URL}/settings/account`);
+  await chen.button("Sign off everywhere").click();
+  await page.getByRole("dialog").getByRole("button", { name: "Sign off everywhere" }).click();
+  await page.getByRole("heading", { name: "Sign on" }).waitFor();
+  assert.deepEqual(await stored(page), NOTHING);
+
+  // the tab is still open when somebody else signs on
+  await comeIn();
+  await chen.keys("c");
+  const names = () => page.evaluate(async () => (await indexedDB.databases()).map(({ name }) => name));
+  const drafts = await until(async () => (await names()).find((name) => name.startsWith("posthouse-drafts-")));
+  await page.locator(".compose").getByRole("button", { name: "Save and close" }).click();
+  await context.request.post(`${URL}/api/v1/session`, { headers, data: { name: "bob", password: need("POSTHOUSE_PASSWORD") } });
+  await page.getByRole("link", { name: "Sent" }).dispatchEvent("click");
+  await chen.button("Menu of Bob Example").waitFor();
+  await until(async () => !(await names()).includes(drafts));
+  await finish(chen);
+});

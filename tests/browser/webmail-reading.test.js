@@ -373,3 +373,19 @@ test("folders are made, renamed, moved, shared, emptied and removed", async () =
   await page.getByText("There is no mail here.").waitFor();
   await until(async () => (await anna.folder("trash")).totalEmails === 0);
 });
+
+test("deleting for good spares what was moved meanwhile", async () => {
+  const inbox = { [(await anna.folder("inbox")).id]: true };
+  const [early, late, lost] = await anna.put("trash", { subject: "Saved early" }, { subject: "Saved late" }, { subject: "Not saved" });
+  await anna.visit("trash");
+  // one is moved after the ids are collected, one while the change is on its way
+  const moves = [[/"properties":\["mailboxIds","keywords"\]/, early], [/"destroy"/, late]];
+  await page.route(API, async (route) => {
+    if (moves[0]?.[0].test(route.request().postData())) await anna.call("Email/set", { update: { [moves.shift()[1]]: { mailboxIds: inbox } } });
+    return route.fallback();
+  });
+  await anna.button("Empty").click();
+  await dialog().getByRole("button", { name: "Empty" }).click();
+  await anna.notice("1 message was moved meanwhile").waitFor();
+  assert.deepEqual(await Promise.all([early, late, lost].map(async (id) => (await anna.email(id))?.mailboxIds)), [inbox, inbox, undefined]);
+});
