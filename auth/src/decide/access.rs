@@ -53,10 +53,11 @@ impl AccessRule {
     }
 
     fn is_about(&self, service: Service) -> bool {
-        let has = |service: Service| self.services.iter().any(|word| word == service.word());
-        // whoever is kept from the pages is kept from what they speak
-        let named = has(service) || (service == Service::Jmap && has(Service::Http));
-        !self.disabled && (self.services.is_empty() || named)
+        self.names(service) || (!self.disabled && self.services.is_empty())
+    }
+
+    fn names(&self, service: Service) -> bool {
+        !self.disabled && self.services.iter().any(|word| word == service.word())
     }
 }
 
@@ -121,6 +122,27 @@ impl Rules {
 
     /// Whether an account may use a service from an address.
     pub(crate) fn allow(
+        &self,
+        people: &dyn People,
+        account: AccountId,
+        service: Service,
+        address: IpAddr,
+    ) -> Result<(), Reason> {
+        let by = |service| self.allow_by(people, account, service, address);
+        if service != Service::Jmap {
+            return by(service);
+        }
+        // who keeps mail within the office has done so by rules for IMAP, before there was JMAP
+        let is_meant = |(rule, _): &(AccessRule, _)| {
+            let is_in = |group| people.groups(account).contains(&AccountId(group));
+            rule.names(Service::Jmap) && rule.group.is_none_or(is_in)
+        };
+        by(if self.rules.iter().any(is_meant) { Service::Jmap } else { Service::Imap })?;
+        // whoever is kept from the pages is kept from what they speak
+        by(Service::Http)
+    }
+
+    fn allow_by(
         &self,
         people: &dyn People,
         account: AccountId,
@@ -225,7 +247,7 @@ mod tests {
             };
             fake.change(Actor::System("test".into()), change).await.unwrap();
         }
-        use Service::{Http, Imap, Ldap, Pop3};
+        use Service::{Http, Imap, Jmap, Ldap, Pop3};
         let now = || Rules::read(&*fake, texts(&*fake));
         for (who, service, address, allowed) in [
             (clerk, Imap, "10.1.2.3", true),
@@ -236,6 +258,9 @@ mod tests {
             (traveller, Pop3, "192.0.2.1", false),
             (clerk, Http, "192.0.2.1", true),
             (clerk, Ldap, "10.1.2.3", false),
+            (clerk, Jmap, "10.1.2.3", true),
+            (clerk, Jmap, "192.0.2.1", false),
+            (traveller, Jmap, "192.0.2.1", true),
         ] {
             let got = now().allow(&*fake, who, service, address.parse().unwrap());
             assert_eq!(got.is_ok(), allowed, "{service:?} {address}: {got:?}");

@@ -18,7 +18,7 @@ use tower_http::{
     timeout::RequestBodyTimeoutLayer,
 };
 
-use crate::{Context, Peer, access, headers, programs};
+use crate::{Context, Peer, Problem, access, headers, programs};
 
 /// Names the release in each answer: a page that has been open since before an update offers to load itself anew.
 const RELEASE: HeaderName = HeaderName::from_static("x-posthouse-release");
@@ -61,6 +61,11 @@ async fn identify(
         Some(token) => programs::sign_on(&context, origin.clone(), &token).await,
         None => session.as_ref().and_then(|token| context.auth.session(token, origin.address)),
     };
+    let as_jmap = peer.origin_for(Service::Jmap);
+    if identity.as_ref().is_some_and(|one| !context.auth.is_allowed(one.account.id, &as_jmap)) {
+        let why = "a rule of your administrator does not let you read mail from this network";
+        return Problem::forbidden(why).into_response();
+    }
     let release = identity.as_ref().and_then(|_| HeaderValue::from_str(&context.version).ok());
     if let Some(identity) = identity.clone() {
         peer.signed_on(identity.account.id, context.directory.integer(key::SESSIONS_PER_ADDRESS));

@@ -88,7 +88,7 @@ async fn paths_for_programs_are_no_pages() {
         ("/.well-known/other", 404),
         ("/autodiscover/autodiscover.json", 404),
         ("/Microsoft-Server-ActiveSync", 404),
-        ("/users", 200),
+        ("/admin/users", 200),
     ] {
         assert_eq!(admin.get(path).await.status.as_u16(), status, "{path}");
     }

@@ -241,6 +241,12 @@ impl<'c> Entry<'c> {
         Ok(calendar.to_bytes())
     }
 
+    /// Whether the exception of this date holds for all later ones too, so that it cannot be changed alone.
+    pub fn changes_later_dates(&self, key: i64) -> bool {
+        let line = self.exceptions.get(&key).and_then(|(_, item)| item.first("RECURRENCE-ID"));
+        line.is_some_and(|line| line.has("RANGE", "THISANDFUTURE"))
+    }
+
     /// The text without one date; `None` if nothing is left.
     pub fn without_date(&self, key: i64) -> Option<Vec<u8>> {
         let mut calendar = self.calendar.editable();

@@ -1,6 +1,9 @@
 //! JSON pointers (RFC 6901).
 
+/// No record is so deep.
+const MAX_STEPS: usize = 32;
+
 /// The names in a path without its first slash.
 pub(super) fn steps(path: &str) -> Vec<String> {
-    path.split('/').map(|step| step.replace("~1", "/").replace("~0", "~")).collect()
+    path.splitn(MAX_STEPS, '/').map(|step| step.replace("~1", "/").replace("~0", "~")).collect()
 }

@@ -51,6 +51,9 @@ fn record(context: &Context, account: &Account, place: &Place, kind: Kind) -> Va
         "shareWith": rights::share_with(&context.directory, place, kind),
         "myRights": rights::rights(kind, place.access),
     });
+    if folder.purpose != kind.purpose() {
+        record["myRights"]["mayDelete"] = json!(false);
+    }
     if kind != Kind::Card {
         let counts = account.is_own()
             && folder.purpose == Kind::Event.purpose()
@@ -265,6 +268,12 @@ async fn destroy(call: &Call, kind: Kind, id: &str, with_all: bool) -> Result<()
     let place = find(call, kind, id).await?;
     if place.access.is_some() {
         return Err(SetError::forbidden("Only its owner can remove a folder."));
+    }
+    // a calendar that takes tasks too would look like an empty list of them
+    if place.folder.purpose != kind.purpose() {
+        return Err(SetError::forbidden(
+            "It keeps other things too. Delete it where they are shown.",
+        ));
     }
     if place.folder.exists > 0 && !with_all {
         let refusal = match kind {

@@ -53,12 +53,17 @@ pub(super) fn made(
     if sight.kind == Kind::Card {
         return Ok(js::new_card(&uid, &wanted, planner.now())?);
     }
-    complete(planner, sight, &mut wanted)?;
+    complete(planner, sight, &Value::Null, &mut wanted)?;
     Ok(js::new_entry(sight.kind.stored(), &uid, &wanted, &sight.zones, planner.now())?)
 }
 
 /// Adds what follows from that which a client has said.
-fn complete(planner: &Planner, sight: &Sight, wanted: &mut Value) -> Result<(), SetError> {
+fn complete(
+    planner: &Planner,
+    sight: &Sight,
+    old: &Value,
+    wanted: &mut Value,
+) -> Result<(), SetError> {
     if wanted["isDraft"] == true {
         return Err(SetError::invalid(
             "isDraft",
@@ -66,6 +71,11 @@ fn complete(planner: &Planner, sight: &Sight, wanted: &mut Value) -> Result<(), 
         ));
     }
     let people = wanted["participants"].as_object().filter(|all| !all.is_empty());
+    // an imported event may list people whom nobody has invited: moving it invites none of them
+    let invites = |all: &&Object| {
+        !old[ORGANIZER].is_null() || all.keys().any(|key| old["participants"].get(key).is_none())
+    };
+    let people = people.filter(invites);
     if let Some(people) = people.filter(|_| wanted[ORGANIZER].is_null()) {
         let named = people.values().find(|one| one["roles"]["owner"] == true);
         let named = named.and_then(|one| one["calendarAddress"].as_str().map(str::to_owned));
@@ -120,6 +130,10 @@ pub(super) fn changed(
     }
     let change = |entry: &Entry<'_>| {
         let (old, _) = sight.of_entry(planner, entry, id).ok_or_else(SetError::not_found)?;
+        if id.date.is_some_and(|key| entry.changes_later_dates(key)) {
+            let why = "Another program has changed this date with all later ones: change it there.";
+            return Err(SetError::forbidden(why));
+        }
         let Some(patch) = patch else {
             let text = id.date.and_then(|key| entry.without_date(key));
             return Ok(Changed { text: text.map(Bytes::from), record: None });
@@ -129,7 +143,7 @@ pub(super) fn changed(
             return Ok(Changed { text: None, record: Some(said) });
         }
         let mut new = said.clone();
-        complete(planner, sight, &mut new)?;
+        complete(planner, sight, &old, &mut new)?;
         let of_series = ["recurrenceRule", "recurrenceOverrides"]
             .into_iter()
             .find(|name| !new[*name].is_null());

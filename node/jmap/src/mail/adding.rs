@@ -146,21 +146,11 @@ impl Changing {
     pub(super) async fn write(&mut self, call: &Call, email: &Object) -> Result<Value, SetError> {
         let (context, most) = (&call.context, most_bytes(&call.context));
         let too_large = || SetError::new("tooLarge", format!("a message has at most {most} bytes"));
-        let (new, draft) = (self.place(call, email, None)?, Draft::read(email, most)?);
-        let (mut found, mut missing, mut size) = (BTreeMap::new(), Vec::new(), 0);
-        for id in draft.blobs() {
-            match blobs::read(&self.mail, &id).await? {
-                Some(bytes) => {
-                    size += bytes.len();
-                    // a part would keep its whole message in memory
-                    found.insert(id, Bytes::copy_from_slice(&bytes));
-                }
-                None => missing.push(id),
-            }
-            if size > most {
-                return Err(too_large());
-            }
-        }
+        let (new, said) = (self.place(call, email, None)?, email.clone());
+        let draft = apart(context, &call.viewer, move || Draft::read(&said, most)).await??;
+        let mut missing = draft.blobs();
+        let found = blobs::read_all(&self.mail, &missing, most).await?.ok_or_else(too_large)?;
+        missing.retain(|id| !found.contains_key(id));
         if !missing.is_empty() {
             return Err(SetError::new("blobNotFound", "").with("notFound", json!(missing)));
         }

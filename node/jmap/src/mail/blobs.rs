@@ -3,6 +3,8 @@
 //! `m7` is the message of the email `e7`, `u` and a hash an upload, and `-2` behind one of them its second part. Uploads lie in the
 //! uploader's own mailbox, whichever account they are for, so nobody else gets at them.
 
+use std::collections::BTreeMap;
+
 use axum::body::Bytes;
 use posthouse_store::{Among, BodyHash, EmailError, EmailId};
 use serde::Deserialize;
@@ -16,6 +18,8 @@ use crate::{
 
 /// Messages within messages.
 const MAX_DEPTH: usize = 8;
+/// The parts of a new message come from no more bytes than so many of the largest messages have.
+const MAX_SOURCES: usize = 4;
 
 pub(crate) fn of_email(id: EmailId) -> String {
     format!("m{}", id.0)
@@ -65,6 +69,42 @@ pub(crate) async fn read(mail: &Mail, id: &str) -> Result<Option<Bytes>, MethodE
         })
     };
     apart(&mail.context, &mail.viewer, cut).await
+}
+
+/// Those of these blobs that are there; `None` if they are more than `most` bytes. Each message is read once for all its parts.
+pub(super) async fn read_all(
+    mail: &Mail,
+    all: &[String],
+    most: usize,
+) -> Result<Option<BTreeMap<String, Bytes>>, MethodError> {
+    let mut wanted: BTreeMap<&str, Vec<(String, Option<u64>)>> = BTreeMap::new();
+    for id in all {
+        let part = id.rsplit_once('-').and_then(|(whole, part)| Some((whole, ids::number(part)?)));
+        let (whole, part) = part.map_or((id.as_str(), None), |(whole, part)| (whole, Some(part)));
+        wanted.entry(whole).or_default().push((id.clone(), part));
+    }
+    let (mut found, mut work) = (BTreeMap::new(), 0);
+    for (whole, parts) in wanted {
+        let Some(bytes) = read(mail, whole).await? else { continue };
+        work += bytes.len();
+        let cut = move || {
+            let letter = parts.iter().any(|(_, part)| part.is_some());
+            let letter = letter.then(|| Letter::read(bytes.clone()));
+            let leaves = letter.as_ref().map(|letter| letter.lists().all).unwrap_or_default();
+            let one = |(id, part): (String, Option<u64>)| {
+                let Some(number) = part else { return Some((id, bytes.clone())) };
+                let leaf = leaves.iter().find(|leaf| leaf.number as u64 == number)?;
+                // a part would keep its whole message in memory
+                Some((id, Bytes::copy_from_slice(&letter.as_ref()?.content(leaf.part))))
+            };
+            parts.into_iter().filter_map(one).collect::<Vec<_>>()
+        };
+        found.extend(apart(&mail.context, &mail.viewer, cut).await?);
+        if found.values().map(Bytes::len).sum::<usize>() > most || work > MAX_SOURCES * most {
+            return Ok(None);
+        }
+    }
+    Ok(Some(found))
 }
 
 /// The account that `/copy` takes from.

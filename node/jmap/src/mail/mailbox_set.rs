@@ -330,6 +330,10 @@ impl Tree {
         if self.seen.iter().any(|one| is_below(&one.folder.name, &folder.name)) {
             return Err(has_child());
         }
+        // it goes by its name, which must be that of this moment, as must its counters
+        let now = mail.emails.folders().await?.value;
+        let now = now.iter().map(|one| &one.folder).find(|now| now.id == folder.id);
+        let folder = now.ok_or_else(SetError::not_found)?;
         if folder.exists > folder.deleted && !with_emails {
             return Err(SetError::new("mailboxHasEmail", "there are messages in it"));
         }

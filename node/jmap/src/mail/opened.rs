@@ -65,6 +65,7 @@ impl Mail {
         } else {
             context.account(viewer, id)
         };
+        let account = account.filter(super::has_mail);
         let account = account.ok_or_else(|| MethodError::new("accountNotFound", ""))?;
         Self::open(context, viewer, &account).await
     }

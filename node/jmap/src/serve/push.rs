@@ -13,7 +13,7 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use posthouse_directory::Update;
+use posthouse_directory::{Space, Update};
 use posthouse_store::{Event, MailboxId};
 use serde::Deserialize;
 use serde_json::json;
@@ -131,6 +131,9 @@ impl Listener {
                 },
                 update = self.updates.recv() => match update {
                     Err(RecvError::Closed) => return None,
+                    Ok(Update::Document(Space::Identity | Space::Script | Space::Preferences)) => {
+                        self.note(MailboxId(self.viewer.id().0));
+                    }
                     _ => self.find_accounts(),
                 },
             }

@@ -111,6 +111,8 @@ fn unescaped(css: &str) -> String {
                 out.extend(code.filter(|c| !c.is_ascii()));
                 rest = &rest[digits..];
             }
+            // what stood between the two is gone, and no comment may come of that
+            '*' if out.ends_with('/') => out.push_str(" *"),
             '<' | '\0' => out.push(' '),
             c => out.push(c),
         }

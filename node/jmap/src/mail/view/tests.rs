@@ -275,4 +275,6 @@ fn what_is_quoted_stays_in_its_place() {
         quoted(&letter("text/html", source), &place()),
         "<div><p style=\";color:blue\">x<img data-src=\"https://t.example/a\"></p></div>"
     );
+    let hidden = quoted(&letter("text/html", "<p style='position/\\**/:fixed'>x"), &place());
+    assert!(!hidden.contains("/*"), "{hidden}");
 }

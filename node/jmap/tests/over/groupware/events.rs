@@ -309,3 +309,18 @@ async fn news_name_the_state_that_get_has() {
     let told = json!({ site.anna.account(): { "CalendarEvent": anna.state().await } });
     assert!(String::from_utf8_lossy(&news).contains(&told.to_string()), "{news:?}");
 }
+
+#[tokio::test]
+async fn what_other_programs_have_stored_is_not_changed_beyond_what_is_asked() {
+    let site = Site::new().await;
+    let events = desk(&site.anna, &site.anna, "CalendarEvent");
+    let calendar = events.of("Calendar").first().await;
+    let text = "BEGIN:VCALENDAR\nVERSION:2.0\nBEGIN:VEVENT\nUID:1\nDTSTART:20900102T090000Z\nRRULE:FREQ=DAILY\n\
+                ATTENDEE:mailto:ben@example.test\nEND:VEVENT\nBEGIN:VEVENT\nUID:1\n\
+                RECURRENCE-ID;RANGE=THISANDFUTURE:20900104T090000Z\nDTSTART:20900104T100000Z\nEND:VEVENT\nEND:VCALENDAR\n";
+    let id = put(&site, (&site.anna, &calendar), "1.ics", &text.replace('\n', "\r\n")).await;
+    events.change(&id, json!({ "title": "Imported" })).await;
+    assert_eq!(sent(&site).await, []);
+    let date = format!("{id}_20900104T090000");
+    assert_eq!(events.refusals(json!({ "destroy": [date] })).await, "forbidden");
+}

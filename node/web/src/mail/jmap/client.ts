@@ -69,7 +69,7 @@ export async function ask(path: string, init: RequestInit = {}): Promise<Respons
 
 /** A whole request that was refused. */
 export function refusalOf(status: number, body: unknown): Problem {
-  const { detail, limit } = (body ?? {}) as { detail?: string; limit?: string };
+  const { message, detail = message, limit } = (body ?? {}) as { message?: string; detail?: string; limit?: string };
   if (status === 429 || limit === "maxConcurrentRequests") return new Problem(429, "busy", t("The server is busy with your other requests."), t("Try again in a little while."));
   return new Problem(status, "unknown", detail ? said(sentence(detail)) : t("The server answered with status {status}.", { status }));
 }

@@ -14,7 +14,7 @@ export const PROGRAMS: ServiceName[] = [
   { value: "smtp", label: t("Sending|service") },
   { value: "ldap", label: t("Address book") },
   { value: "dav", label: t("Calendars and contacts") },
-  { value: "jmap", label: t("JMAP programs") },
+  { value: "jmap", label: t("Webmail and JMAP") },
 ];
 
 /** Where a program can name whose mailbox it wants. Those of calendars and JMAP cannot. */
