@@ -511,3 +511,24 @@ fn set_says_what_it_cannot_change_and_asks_for_a_password_that_would_go_elsewher
     let sources = node.json(["source", "list"]).unwrap();
     assert_eq!(sources[0]["controllers"][0], "127.0.0.1:10");
 }
+
+#[test]
+fn an_appearance_is_changed_piece_by_piece_on_the_command_line() {
+    let node = TestNode::start().unwrap();
+    let logo = node.scratch().join("logo.svg");
+    fs::write(&logo, "<svg xmlns='http://www.w3.org/2000/svg'/>").unwrap();
+    let run = |words: &[&str]| {
+        node.json([&["appearance"], words, &["--domain", "example.test"]].concat())
+    };
+    run(&["set", "--name", "Example", "--colour", "#0b6b3a", "--link", "Help=https://a.test/?b=c"])
+        .unwrap();
+    run(&["logo", logo.to_str().unwrap()]).unwrap();
+    run(&["set", "--idle-minutes", "30", "--rules", "false", "--unset", "colour"]).unwrap();
+    assert!(run(&["set", "--colour", "#ffff00"]).unwrap_err().to_string().contains("4.5:1"));
+    let look = run(&["show"]).unwrap();
+    assert_eq!(look["name"], "Example");
+    assert_eq!(look["links"][0]["url"], "https://a.test/?b=c");
+    assert_eq!(look["idle_seconds"], 1_800);
+    assert_eq!(look["rules"], false);
+    assert!(look["colour"].is_null() && look["logo"].is_string(), "{look}");
+}

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use posthouse_auth::{AuthOptions, Authenticator, Gate, ServerTls};
 use posthouse_cluster::{Environment, Node, NodeId, NodeOptions, Timestamp};
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, Origin,
-    Rights, State, User, fresh_id,
+    Account, AccountId, Actor, Allow, Appearance, Change, Directory, DirectoryOptions, Domain,
+    DomainId, Kind, Origin, Rights, State, User, fresh_id,
 };
 use posthouse_filter::rules::script_in_use;
 use posthouse_managesieve::{Context, serve};
@@ -117,11 +117,16 @@ async fn a_program_stores_a_script_and_brings_it_into_use() {
         ("SETACTIVE \"mine\"\r\n", "OK\r\n"),
         ("LISTSCRIPTS\r\n", "\"mine\" ACTIVE\r\nOK\r\n"),
         ("GETSCRIPT \"mine\"\r\n", "{8}\r\ndiscard;\r\nOK\r\n"),
-        ("LOGOUT\r\n", "OK\r\n"),
     ] {
         let said = ask(&mut stream, line).await;
         assert!(said.starts_with(answer), "{line:?}: {said}");
     }
+    let allow = Allow { rules: Some(false), ..Allow::default() };
+    let forbid = Appearance { allow, ..Appearance::default() }.set(None);
+    directory.change(Actor::System("test".into()), forbid).await.unwrap();
+    let said = ask(&mut stream, "PUTSCRIPT \"mine\" {5+}\r\nkeep;\r\n").await;
+    assert!(said.starts_with("NO") && said.contains("turned mail rules off"), "{said}");
+    assert_eq!(ask(&mut stream, "LOGOUT\r\n").await, "OK\r\n");
     let anna = directory.login("anna").unwrap().id.0;
     assert_eq!(script_in_use(&directory, anna).unwrap().text, "discard;");
     stop.cancel();
