@@ -20,7 +20,10 @@ mod work;
 
 use std::sync::Arc;
 
-use axum::routing::{get, post};
+use axum::{
+    middleware::map_response,
+    routing::{get, post},
+};
 use posthouse_directory::{Access, Share, key};
 use serde_json::{Value, json};
 
@@ -69,7 +72,10 @@ pub(crate) const AREA: Area = Area {
             .route("/jmap/upload/{account}", post(transfer::upload))
             .route("/jmap/upload/{account}/", post(transfer::upload))
             .route("/jmap/download/{account}/{blob}/{*name}", get(transfer::download))
-            .route("/jmap/view/{account}/{email}", get(view::answer))
+            .route(
+                "/jmap/view/{account}/{email}",
+                get(view::answer).layer(map_response(view::framed)),
+            )
             .route("/jmap/picture/{account}/{blob}/{mark}", get(view::picture))
     },
 };

@@ -251,7 +251,12 @@ impl<'a> Teller<'a> {
         let numbers: BTreeSet<_> =
             self.lists.attachments.iter().chain(between).map(|leaf| leaf.number).collect();
         let is_file = |leaf: &Leaf<'_>| {
-            numbers.contains(&leaf.number) && !self.survey().named.contains(&leaf.number)
+            // an invitation's other form of its text
+            let is_said =
+                media_type(leaf.part) == "text/calendar" && leaf.part.file_name().is_none();
+            !is_said
+                && numbers.contains(&leaf.number)
+                && !self.survey().named.contains(&leaf.number)
         };
         self.lists.all.iter().copied().filter(is_file).collect()
     }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use axum::{
     extract::{Path, Query, State},
-    http::header,
+    http::{HeaderValue, header},
     response::{Html, IntoResponse, Response},
 };
 use posthouse_store::{Email, FolderUse};
@@ -83,17 +83,21 @@ pub(super) async fn answer(
         document = apart(&context, &viewer, add).await?;
     }
     // the browser's dialogue for printing counts as a modal one
-    let policy = if look.print {
-        POLICY.replacen("sandbox ", "sandbox allow-modals ", 1)
-    } else {
-        POLICY.to_owned()
-    };
-    let headers = [
-        (header::CONTENT_SECURITY_POLICY, policy.as_str()),
+    let policy = look.print.then(|| POLICY.replacen("sandbox ", "sandbox allow-modals ", 1));
+    let policy = policy.map(|policy| [(header::CONTENT_SECURITY_POLICY, policy)]);
+    Ok((policy, Html(document.finish())).into_response())
+}
+
+/// Refusals come into the frame as well: a message may be gone by the time that it is asked for.
+pub(super) async fn framed(mut response: Response) -> Response {
+    for (name, value) in [
+        (header::CONTENT_SECURITY_POLICY, POLICY),
         (header::X_FRAME_OPTIONS, "SAMEORIGIN"),
         (header::X_DNS_PREFETCH_CONTROL, "off"),
-    ];
-    Ok((headers, Html(document.finish())).into_response())
+    ] {
+        response.headers_mut().entry(name).or_insert(HeaderValue::from_static(value));
+    }
+    response
 }
 
 /// The thread of an email in order, without what was thrown away or is not written yet.
