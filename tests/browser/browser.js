@@ -102,9 +102,9 @@ export async function shot(page, name) {
   await page.screenshot({ path: join(SCREENSHOTS, `${name}.png`), fullPage: true });
 }
 
-/** Everything on the page has its content: a page may have several parts that load by themselves. */
+/** Everything on the page has its content: a page may have several parts that load by themselves. Hidden tabs load when they are opened. */
 export async function loaded(page) {
-  await page.waitForFunction(() => !document.querySelector('[role="status"][aria-label="Loading"]'));
+  await page.waitForFunction(() => ![...document.querySelectorAll('[role="status"][aria-label="Loading"]')].some((one) => one.checkVisibility()));
 }
 
 /** Nothing is wider than the window. */

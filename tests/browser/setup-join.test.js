@@ -48,8 +48,6 @@ test("a fresh node joins by the code of an invitation", async () => {
   await finish(tab);
 
   const second = await open(browser, url, DESK);
-  // the pages of a node that is still catching up take their time
-  second.page.setDefaultTimeout(60_000);
   await signOn(second.page, url, NAME, need("POSTHOUSE_PASSWORD"));
   await second.page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
   await go(second.page, "Cluster");

@@ -357,9 +357,7 @@ fn smtp_sink_gets_what_was_submitted_and_no_bare_line_ending() {
     let raw = [&mail[..], &["--no-data-fixup", "--data", &file]].concat();
     let output = swaks(&node, "submissions", &raw);
     assert!(output.status.success(), "{}", text(&output));
-    let mut files =
-        wait_until("the messages", || Some(captured(&folder)).filter(|files| files.len() > 1));
-    files.sort_by_key(|file| file.contains("smuggled"));
+    wait_until("the messages", || Some(captured(&folder)).filter(|files| files.len() > 1));
     wait_until("an empty queue", || {
         node.json(["queue", "list"])
             .unwrap()
@@ -368,7 +366,10 @@ fn smtp_sink_gets_what_was_submitted_and_no_bare_line_ending() {
             .is_none()
             .then_some(())
     });
-    assert_eq!((files.len(), captured(&folder).len(), count(&node, "bob")), (2, 2, 2));
+    // a file is there before it is written
+    let mut files = captured(&folder);
+    files.sort_by_key(|file| file.contains("smuggled"));
+    assert_eq!((files.len(), count(&node, "bob")), (2, 2));
     assert!(
         files[0].contains("X-Rcpt-Args: <friend@partner.test>")
             && files[0].contains("first\n.\n..dots\n"),

@@ -2,6 +2,7 @@ import { useQuery } from "@tanstack/react-query";
 
 import { queries } from "../queries";
 import { ask, onSign, ownAccount } from "./client";
+import { onNews } from "./news";
 
 export { ownAccount };
 
@@ -20,6 +21,12 @@ export function accountsWith(session: JmapSession | undefined, capability: strin
   const others = Object.entries(session?.accounts ?? {}).filter(([, account]) => !account.isPersonal && account.accountCapabilities[name]);
   return [ownAccount(), ...others.map(([id]) => id)];
 }
+
+// news of an account that is not known: somebody has shared something
+onNews(["Mailbox", "Calendar", "AddressBook", "TaskList", "Notebook"], (id) => {
+  const known = queries.getQueryData<JmapSession>(QUERY.queryKey);
+  if (known && id && !known.accounts[id]) void queries.invalidateQueries({ queryKey: QUERY.queryKey });
+});
 
 onSign("session", (state) => {
   const known = queries.getQueryData<JmapSession>(QUERY.queryKey);
