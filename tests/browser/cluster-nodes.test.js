@@ -119,7 +119,7 @@ async function mailbox(page, name) {
   await go(page, "Users");
   await page.getByPlaceholder("Search name, address, phone").fill(name);
   // the first of those that are found, not of those that were shown before
-  await page.getByRole("table").getByRole("button").first().click();
+  await page.getByRole("table").locator("tbody").getByRole("button").first().click();
   const user = page.getByRole("dialog").first();
   await user.getByRole("tab", { name: "Mailbox" }).click();
   return user;

@@ -107,7 +107,7 @@ test("the page of a user shows where the mailbox is", async () => {
   const { page } = tab;
   await go(page, "Users");
   await page.getByPlaceholder("Search name, address, phone").fill(NAME.split("@")[0]);
-  await page.getByRole("table").getByRole("button").first().click();
+  await page.getByRole("table").locator("tbody").getByRole("button").first().click();
   const dialog = page.getByRole("dialog");
   await dialog.getByRole("tab", { name: "Mailbox" }).click();
   await dialog.getByText(/^Store 1/).or(dialog.getByText("There is no mailbox yet.")).first().waitFor();

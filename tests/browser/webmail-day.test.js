@@ -227,7 +227,7 @@ step("Alice shares her inbox, and Dave reads in it", async () => {
   await area(dave, "Mail");
   await dave.press(dave.role("button", "Folders"));
   await dave.press(dave.role("link", /^Inbox/, dave.role("list", "alice@example.test")));
-  await dave.row(/Dave Dunn.*Stand at the fair/).waitFor();
+  await dave.row(/Accepted: Rehearsal/).waitFor();
   await dave.check();
 });
 

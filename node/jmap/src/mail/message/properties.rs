@@ -250,11 +250,12 @@ impl<'a> Teller<'a> {
         let between = self.lists.html.iter().filter(|leaf| leaf.part.kind != "text");
         let numbers: BTreeSet<_> =
             self.lists.attachments.iter().chain(between).map(|leaf| leaf.number).collect();
+        // invitations bring their event twice: as a form of their text, and as a file
+        let is_ics = |leaf: &Leaf<'_>| leaf.part.file_name().is_some() && is_calendar(leaf);
+        let has_ics = self.lists.all.iter().any(is_ics);
         let is_file = |leaf: &Leaf<'_>| {
-            // an invitation's other form of its text
-            let is_said =
-                media_type(leaf.part) == "text/calendar" && leaf.part.file_name().is_none();
-            !is_said
+            let is_twice = has_ics && is_calendar(leaf) && !is_ics(leaf);
+            !is_twice
                 && numbers.contains(&leaf.number)
                 && !self.survey().named.contains(&leaf.number)
         };
@@ -262,10 +263,7 @@ impl<'a> Teller<'a> {
     }
 
     fn invitation(&self) -> Option<Value> {
-        let is_one = |leaf: &&Leaf<'_>| {
-            matches!(&*media_type(leaf.part), "text/calendar" | "application/ics")
-        };
-        let leaf = self.lists.all.iter().find(is_one)?;
+        let leaf = self.lists.all.iter().find(|leaf| is_calendar(leaf))?;
         let text = Some(self.letter.text(leaf.part)).filter(|text| text.len() <= MAX_INVITATION)?;
         let calendar = Calendar::parse(text.as_bytes()).ok()?;
         let method = calendar.whole().text("METHOD").map(|method| method.into_owned());
@@ -372,6 +370,10 @@ impl<'a> Teller<'a> {
         };
         !fits || !known.contains(&part.encoding.as_str())
     }
+}
+
+fn is_calendar(leaf: &Leaf<'_>) -> bool {
+    matches!(&*media_type(leaf.part), "text/calendar" | "application/ics")
 }
 
 fn trust(header: &Header<'_>) -> Value {
