@@ -4,6 +4,9 @@ use serde_json::Value;
 
 use crate::{cards::Card, text::folded};
 
+/// Of a field of a card that are searched: all cards of a book are in memory for it.
+const MAX_LETTERS: usize = 2_000;
+
 /// Words that somebody looks for: each of them has to be there, in any order and any case.
 #[derive(Clone, Debug)]
 pub struct Sought(Vec<String>);
@@ -63,7 +66,9 @@ pub struct Words {
 impl Words {
     /// The first text of the first [`Field`] is what it is called.
     pub fn new(uid: String, kind: &str, members: Vec<String>, fields: [Vec<&str>; 5]) -> Self {
-        let line = |texts: Vec<&str>| texts.join("\t").replace('\n', " ");
+        let line = |texts: Vec<&str>| {
+            texts.join("\t").replace('\n', " ").chars().take(MAX_LETTERS).collect::<String>()
+        };
         Self { uid, kind: kind.to_owned(), members, text: folded(&fields.map(line).join("\n")) }
     }
 

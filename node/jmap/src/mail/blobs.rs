@@ -3,7 +3,7 @@
 //! `m7` is the message of the email `e7`, `u` and a hash an upload, and `-2` behind one of them its second part. Uploads lie in the
 //! uploader's own mailbox, whichever account they are for, so nobody else gets at them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use axum::body::Bytes;
 use posthouse_store::{Among, BodyHash, EmailError, EmailId};
@@ -71,20 +71,25 @@ pub(crate) async fn read(mail: &Mail, id: &str) -> Result<Option<Bytes>, MethodE
     apart(&mail.context, &mail.viewer, cut).await
 }
 
-/// Those of these blobs that are there; `None` if they are more than `most` bytes. Each message is read once for all its parts.
+/// Those of these blobs that are there; `None` if they are more than `most` bytes, each counted as often as it is named. Each message is read once for all its parts.
 pub(super) async fn read_all(
     mail: &Mail,
     all: &[String],
     most: usize,
 ) -> Result<Option<BTreeMap<String, Bytes>>, MethodError> {
-    let mut wanted: BTreeMap<&str, Vec<(String, Option<u64>)>> = BTreeMap::new();
+    let mut wanted: BTreeMap<&str, BTreeSet<(String, Option<u64>)>> = BTreeMap::new();
     for id in all {
         let part = id.rsplit_once('-').and_then(|(whole, part)| Some((whole, ids::number(part)?)));
         let (whole, part) = part.map_or((id.as_str(), None), |(whole, part)| (whole, Some(part)));
-        wanted.entry(whole).or_default().push((id.clone(), part));
+        wanted.entry(whole).or_default().insert((id.clone(), part));
     }
-    let (mut found, mut work) = (BTreeMap::new(), 0);
+    let (mut found, mut work) = (BTreeMap::<String, Bytes>::new(), 0);
     for (whole, parts) in wanted {
+        // for a message within another, all of the outer one is read
+        work += if whole.contains('-') { most } else { 0 };
+        if work > MAX_SOURCES * most {
+            return Ok(None);
+        }
         let Some(bytes) = read(mail, whole).await? else { continue };
         work += bytes.len();
         let cut = move || {
@@ -100,7 +105,8 @@ pub(super) async fn read_all(
             parts.into_iter().filter_map(one).collect::<Vec<_>>()
         };
         found.extend(apart(&mail.context, &mail.viewer, cut).await?);
-        if found.values().map(Bytes::len).sum::<usize>() > most || work > MAX_SOURCES * most {
+        let used: usize = all.iter().filter_map(|id| found.get(id)).map(Bytes::len).sum();
+        if used > most || work > MAX_SOURCES * most {
             return Ok(None);
         }
     }

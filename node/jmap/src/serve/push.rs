@@ -54,6 +54,8 @@ struct Listener {
     events: Receiver<Event>,
     updates: Receiver<Update>,
     accounts: BTreeMap<MailboxId, Account>,
+    /// The viewer's own, as they were last seen.
+    documents: Vec<(Vec<u8>, Arc<str>)>,
     /// What the client has been told.
     told: BTreeMap<(MailboxId, &'static str), String>,
     /// Mailboxes to look at, and when.
@@ -81,6 +83,7 @@ pub(super) async fn answer(
         events: context.stores.events(),
         updates: context.directory.updates(),
         accounts: BTreeMap::new(),
+        documents: Vec::new(),
         told: BTreeMap::new(),
         changed: BTreeSet::new(),
         due: None,
@@ -131,9 +134,6 @@ impl Listener {
                 },
                 update = self.updates.recv() => match update {
                     Err(RecvError::Closed) => return None,
-                    Ok(Update::Document(Space::Identity | Space::Script | Space::Preferences)) => {
-                        self.note(MailboxId(self.viewer.id().0));
-                    }
                     _ => self.find_accounts(),
                 },
             }
@@ -149,7 +149,7 @@ impl Listener {
         }
     }
 
-    /// Shares come and go.
+    /// Shares come and go, and some states of the own account stand in the directory.
     fn find_accounts(&mut self) {
         let all = self.context.accounts(&self.viewer).into_iter();
         let all = all.map(|account| (account.mailbox(), account)).collect();
@@ -159,6 +159,15 @@ impl Listener {
         };
         let others: Vec<_> = self.accounts.iter().filter(is_other).map(|(id, _)| *id).collect();
         others.into_iter().for_each(|mailbox| self.note(mailbox));
+        // an update does not say whose document it was
+        let own = self.viewer.id().0;
+        let spaces = [Space::Identity, Space::Script, Space::Preferences, Space::Share].into_iter();
+        let now = spaces.flat_map(|space| self.context.directory.documents(space, own.as_bytes()));
+        let now: Vec<_> = now.collect();
+        if now != self.documents {
+            self.documents = now;
+            self.note(MailboxId(own));
+        }
     }
 
     fn note(&mut self, mailbox: MailboxId) {

@@ -79,6 +79,7 @@ async fn a16_bombs_end_at_the_limits_that_the_session_names() {
     );
     let large = site.for_anna(&format!("X-Large: {}\r\n\r\nx", "x".repeat(1_500_000))).await;
     let fields: Vec<_> = (0..200).map(|n| format!("header:X-{n}")).collect();
+    let any_of = |one: fn(u8) -> Value| json!({ "filter": { "operator": "OR", "conditions": (0..5).map(one).collect::<Value>() } });
     for (name, arguments, kind) in [
         ("Email/get", json!({ "ids": many }), "requestTooLarge"),
         ("Email/set", json!({ "destroy": many }), "requestTooLarge"),
@@ -86,6 +87,12 @@ async fn a16_bombs_end_at_the_limits_that_the_session_names() {
         ("SearchSnippet/get", json!({ "emailIds": many }), "requestTooLarge"),
         ("Email/get", json!({ "ids": [large], "properties": fields }), "requestTooLarge"),
         ("Email/query", json!({ "filter": deep }), "unsupportedFilter"),
+        (
+            "Email/query",
+            any_of(|n| json!({ "someInThreadHaveKeyword": format!("k{n}") })),
+            "requestTooLarge",
+        ),
+        ("Email/query", any_of(|n| json!({ "header": [format!("X-{n}")] })), "requestTooLarge"),
         ("Mailbox/query", json!({ "filter": deep }), "unsupportedFilter"),
         ("Email/queryChanges", json!({ "sinceQueryState": "0" }), "cannotCalculateChanges"),
         ("Email/changes", json!({ "sinceState": "99999999" }), "cannotCalculateChanges"),
@@ -106,6 +113,14 @@ async fn a16_bombs_end_at_the_limits_that_the_session_names() {
         anna.call("Email/set", json!({ "create": { "a": email } })).await["notCreated"]["a"]["type"],
         "tooLarge"
     );
+
+    // one blob, named again and again: refused before the missing one is, so before anything is written
+    let mut files = vec![json!({ "blobId": anna.uploaded(vec![0; 1_000_000]).await }); 900];
+    files.push(json!({ "blobId": "m999" }));
+    let email =
+        json!({ "mailboxIds": { anna.folder_for("drafts").await: true }, "attachments": files });
+    let answer = anna.call("Email/set", json!({ "create": { "a": email } })).await;
+    assert_eq!(answer["notCreated"]["a"]["type"], "tooLarge");
 
     // each answer is four times the one before it
     let mut calls = vec![json!(["Core/echo", { "a": "x".repeat(100_000) }, "0"])];

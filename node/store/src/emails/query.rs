@@ -94,7 +94,7 @@ pub enum Filter {
     /// In this folder.
     In(FolderId),
     /// In none of these folders.
-    NotIn(Vec<FolderId>),
+    NotIn(std::collections::BTreeSet<FolderId>),
     /// Received before.
     Before(Timestamp),
     /// Received then or later.

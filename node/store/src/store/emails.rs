@@ -146,6 +146,10 @@ impl Store {
                     found.is_partial |= !matches.complete;
                     found.bodies.push((filter.clone(), matches.bodies));
                 }
+                // each may read all messages
+                Filter::Header(..) if found.items.len() == 4 => {
+                    return Ok(Err(Refusal::Limit("4 conditions with headers".into())));
+                }
                 Filter::Header(name, text) => {
                     let header = Query::Header(name.to_ascii_lowercase(), text.clone());
                     let mut items = BTreeMap::new();

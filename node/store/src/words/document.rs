@@ -66,5 +66,5 @@ fn write(folded: &str, mark: &str, terms: &mut String, mut seen: impl FnMut(&str
 }
 
 fn cut(text: &str, most: usize) -> &str {
-    (0..=most.min(text.len())).rev().find_map(|end| text.get(..end)).unwrap_or_default()
+    text.get(..text.floor_char_boundary(most)).unwrap_or_default()
 }

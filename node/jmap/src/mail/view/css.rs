@@ -159,7 +159,11 @@ fn without_rules(css: &str) -> String {
 /// A declaration, or what stands before a block, with the sign that ends it.
 fn declared(piece: &str, manner: Manner) -> String {
     let lower = piece.to_ascii_lowercase();
-    if piece.ends_with('{') {
+    let (name, value) = lower.split_once(':').unwrap_or_default();
+    let is_placing = manner.in_place
+        && matches!(name.trim(), "position" | "z-index" | "transform" | "translate");
+    // a value may have braces too
+    if piece.ends_with('{') && !is_placing {
         if !lower.contains("prefers-color-scheme") {
             return piece.to_owned();
         }
@@ -170,12 +174,11 @@ fn declared(piece: &str, manner: Manner) -> String {
             .replace("prefers-color-scheme:dark", holds(true))
             .replace("prefers-color-scheme:light", holds(false));
     }
-    let (name, value) = lower.split_once(':').unwrap_or_default();
     let is_dropped = match name.trim() {
         // the frame is as high as what is in it
         "height" | "min-height" => value.contains("vh"),
         "color-scheme" => true,
-        "position" | "z-index" | "transform" | "translate" => manner.in_place,
+        _ if is_placing => true,
         name => manner.without_colours && (name == "color" || name.starts_with("background")),
     };
     match is_dropped {

@@ -277,4 +277,7 @@ fn what_is_quoted_stays_in_its_place() {
     );
     let hidden = quoted(&letter("text/html", "<p style='position/\\**/:fixed'>x"), &place());
     assert!(!hidden.contains("/*"), "{hidden}");
+    let hidden =
+        quoted(&letter("text/html", "<p style='--a:fixed;position:var(--a,{})'>x"), &place());
+    assert!(!hidden.contains("position"), "{hidden}");
 }

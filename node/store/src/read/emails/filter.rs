@@ -51,13 +51,20 @@ pub(crate) fn texts_in(query: &EmailQuery) -> Result<Vec<&Filter>, Refusal> {
     if query.sort.len() > EmailQuery::MAX_ORDERS {
         return Err(Refusal::Limit(format!("{} keys to sort by", EmailQuery::MAX_ORDERS)));
     }
-    let (mut open, mut texts) = (vec![&query.filter], Vec::new());
+    let (mut open, mut texts, mut of_threads) = (vec![&query.filter], Vec::new(), 0);
     for _ in 0..=EmailQuery::MAX_FILTERS {
         match open.pop() {
             None => return Ok(texts),
             Some(Filter::And(all) | Filter::Or(all) | Filter::Not(all)) => open.extend(all),
             Some(text @ (Filter::Words(..) | Filter::Header(..))) if !texts.contains(&text) => {
                 texts.push(text);
+            }
+            // each asks the database once for every thread
+            Some(Filter::SomeInThread(_) | Filter::AllInThread(_)) => {
+                of_threads += 1;
+                if of_threads > 4 {
+                    return Err(Refusal::Limit("4 conditions about threads".into()));
+                }
             }
             Some(_) => {}
         }

@@ -62,7 +62,10 @@ pub(super) fn compare(bench: &mut Bench, among: &Among, all: &[Email], random: &
         (Filter::In(inbox), newest()),
         (Filter::And(vec![Filter::In(inbox)]), vec![key(By::Received, true)]),
         (Filter::And(vec![Filter::In(inbox), unseen]), newest()),
-        (Filter::NotIn(vec![inbox]), vec![key(By::Has(word.clone()), false), key(By::Size, true)]),
+        (
+            Filter::NotIn([inbox].into()),
+            vec![key(By::Has(word.clone()), false), key(By::Size, true)],
+        ),
         (Filter::Or(vec![Filter::AllInThread(seen.clone()), Filter::Before(time)]), newest()),
         (Filter::And(vec![Filter::SomeInThread(word), Filter::MaxSize(63)]), newest()),
         (
