@@ -121,6 +121,10 @@ impl Entry<'_> {
         let after = written.as_ref().and_then(|written| Entry::new(written, self.reader.zones));
         let after = about(NAME, after.ok_or("makes it too large"))?;
         let mut dates = about(NAME, wanted(&new[NAME]))?;
+        let is_other = |at: String| old[NAME][&at] != new[NAME][&at];
+        if dates.keys().any(|key| self.changes_later_dates(*key) && is_other(written_time(*key))) {
+            return about(NAME, Err("changes a date that all later ones follow"));
+        }
         let start = |record: &Value| local(&record["start"]).ok().flatten().unwrap_or(0);
         if start(old) != start(new) && old[NAME] == new[NAME] && self.is_whole() {
             dates = after.moved(dates, start(new) - start(old));

@@ -53,6 +53,7 @@ fn record(context: &Context, account: &Account, place: &Place, kind: Kind) -> Va
     });
     if folder.purpose != kind.purpose() {
         record["myRights"]["mayDelete"] = json!(false);
+        record["myRights"]["mayShare"] = json!(false);
     }
     if kind != Kind::Card {
         let counts = account.is_own()
@@ -240,6 +241,7 @@ async fn update(call: &Call, kind: Kind, id: &str, changes: &Object) -> Result<(
     let properties = properties(call, (kind, place.access), (&old, &new))?;
     if old["shareWith"] != new["shareWith"] {
         need(&place, Access::Own)?;
+        is_whole(&place, kind)?;
         let shares = rights::changes(call, kind, (&old["shareWith"], &new["shareWith"]))?;
         if !shares.is_empty() {
             context.planner.share(&call.viewer.identity.account, &place, &shares).await?;
@@ -264,17 +266,22 @@ async fn update(call: &Call, kind: Kind, id: &str, changes: &Object) -> Result<(
     Ok(())
 }
 
+/// A calendar that takes tasks too looks like a list of them, but its events would go, or be shared, with it.
+fn is_whole(place: &Place, kind: Kind) -> Result<(), SetError> {
+    match place.folder.purpose == kind.purpose() {
+        true => Ok(()),
+        false => {
+            Err(SetError::forbidden("It keeps other things too. Do this where they are shown."))
+        }
+    }
+}
+
 async fn destroy(call: &Call, kind: Kind, id: &str, with_all: bool) -> Result<(), SetError> {
     let place = find(call, kind, id).await?;
     if place.access.is_some() {
         return Err(SetError::forbidden("Only its owner can remove a folder."));
     }
-    // a calendar that takes tasks too would look like an empty list of them
-    if place.folder.purpose != kind.purpose() {
-        return Err(SetError::forbidden(
-            "It keeps other things too. Delete it where they are shown.",
-        ));
-    }
+    is_whole(&place, kind)?;
     if place.folder.exists > 0 && !with_all {
         let refusal = match kind {
             Kind::Event => "calendarHasEvent",

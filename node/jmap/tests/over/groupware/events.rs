@@ -1,5 +1,6 @@
 //! One's own calendars, tasks and notes.
 
+use posthouse_store::{FolderUse, MailboxId, ObjectChange, Property, Request};
 use serde_json::json;
 
 use super::{all, desk, event, put, sent, stored, text, upload, with};
@@ -323,4 +324,32 @@ async fn what_other_programs_have_stored_is_not_changed_beyond_what_is_asked() {
     assert_eq!(sent(&site).await, []);
     let date = format!("{id}_20900104T090000");
     assert_eq!(events.refusals(json!({ "destroy": [date] })).await, "forbidden");
+    let patch = json!({ "recurrenceOverrides/2090-01-04T09:00:00": { "excluded": true } });
+    assert_eq!(events.refusals(json!({ "update": { id: patch } })).await, "invalidProperties");
+}
+
+#[tokio::test]
+async fn a_calendar_is_neither_deleted_nor_shared_as_a_list_of_tasks() {
+    let site = Site::new().await;
+    let said = |name: &str, value: &str| Property {
+        viewer: None,
+        name: name.into(),
+        value: Some(value.into()),
+    };
+    let properties = vec![said(Property::NAME, "Both"), said(Property::COMPONENTS, "VEVENT,VTODO")];
+    let change =
+        ObjectChange::Make { purpose: FolderUse::Calendar, slug: "both".into(), properties };
+    let mailbox = MailboxId(site.anna.id.0);
+    site.stores.request(Request::ChangeObjects { mailbox, change }).await.unwrap();
+    let lists = desk(&site.anna, &site.anna, "TaskList");
+    let found = lists.call("get", json!({})).await;
+    let both = found["list"].as_array().unwrap().iter().find(|one| one["name"] == "Both").unwrap();
+    assert_eq!([&both["myRights"]["mayDelete"], &both["myRights"]["mayShare"]], [false, false]);
+    let (id, share) = (
+        text(&both["id"]),
+        json!({ "shareWith": { site.ben.account(): { "mayReadItems": true } } }),
+    );
+    assert_eq!(lists.refusals(json!({ "update": { &id: share } })).await, "forbidden");
+    assert_eq!(lists.refusals(json!({ "destroy": [id] })).await, "forbidden");
+    lists.of("Calendar").destroy(&id).await;
 }

@@ -137,9 +137,10 @@ async function split(series: CalendarEvent, end: Patch, rest: Patch, tries = 3):
   }
 }
 
-/** For a new series all are asked again. */
+/** For a new series all are asked again; but not those whom an imported event only lists. */
 function asked(event: CalendarEvent): CalendarEvent {
-  const entries = Object.entries(event.participants ?? {}).map(([key, one]) => [key, one.roles?.owner ? one : { ...one, participationStatus: "needs-action" }]);
+  const anew = event.organizerCalendarAddress ? { participationStatus: "needs-action" } : { scheduleAgent: "none" };
+  const entries = Object.entries(event.participants ?? {}).map(([key, one]) => [key, one.roles?.owner ? one : { ...one, ...anew }]);
   return { ...event, participants: orNull(Object.fromEntries(entries)) };
 }
 
