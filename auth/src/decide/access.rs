@@ -132,12 +132,21 @@ impl Rules {
         if service != Service::Jmap {
             return by(service);
         }
-        // who keeps mail within the office has done so by rules for IMAP, before there was JMAP
-        let is_meant = |(rule, _): &(AccessRule, _)| {
-            let is_in = |group| people.groups(account).contains(&AccountId(group));
-            rule.names(Service::Jmap) && rule.group.is_none_or(is_in)
+        let is_meant = |groups: fn(&dyn People, AccountId) -> Vec<AccountId>| {
+            let is_in = |group| groups(people, account).contains(&AccountId(group));
+            self.rules
+                .iter()
+                .any(|(rule, _)| rule.names(Service::Jmap) && rule.group.is_none_or(is_in))
         };
-        by(if self.rules.iter().any(is_meant) { Service::Jmap } else { Service::Imap })?;
+        // a group that was disabled opens nothing any more, and still closes
+        if is_meant(|people, account| people.memberships(account)) {
+            by(Service::Jmap)?;
+        }
+        // who keeps mail or calendars within the office has done so by these rules, before there was JMAP
+        if !is_meant(|people, account| people.groups(account)) {
+            by(Service::Imap)?;
+            by(Service::Dav)?;
+        }
         // whoever is kept from the pages is kept from what they speak
         by(Service::Http)
     }

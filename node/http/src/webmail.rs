@@ -56,12 +56,11 @@ async fn identify(
         return problem.into_response();
     }
     let session = access::session_token(sent).filter(|_| basic.is_none()).map(str::to_owned);
-    let origin = peer.origin_for(if basic.is_some() { Service::Jmap } else { Service::Http });
-    let identity: Option<Identity> = match basic {
-        Some(token) => programs::sign_on(&context, origin.clone(), &token).await,
-        None => session.as_ref().and_then(|token| context.auth.session(token, origin.address)),
-    };
     let as_jmap = peer.origin_for(Service::Jmap);
+    let identity: Option<Identity> = match basic {
+        Some(token) => programs::sign_on(&context, as_jmap.clone(), &token).await,
+        None => session.as_ref().and_then(|token| context.auth.session(token, peer.address())),
+    };
     if identity.as_ref().is_some_and(|one| !context.auth.is_allowed(one.account.id, &as_jmap)) {
         let why = "a rule of your administrator does not let you read mail from this network";
         return Problem::forbidden(why).into_response();
@@ -77,7 +76,7 @@ async fn identify(
     let kind = response.headers().get(header::CONTENT_TYPE);
     let is_endless = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/event-stream"));
     if let Some(identity) = identity.filter(|_| is_endless) {
-        let over = over(context, identity, origin, session);
+        let over = over(context, identity, as_jmap, session);
         return response.map(|body| Body::from_stream(body.into_data_stream().take_until(over)));
     }
     // a browser would ask its user, beside the page that does

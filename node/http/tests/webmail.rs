@@ -293,9 +293,12 @@ async fn jmap_by_password_is_a_service_of_its_own_that_rules_for_the_pages_cover
     }
     assert!(by(PASSWORD, "/jmap/api").await);
     let (office, anywhere) = ("203.0.113.0/24", "0.0.0.0/0");
-    for (service, network, is_open) in
-        [("imap", office, false), ("jmap", anywhere, true), ("http", office, false)]
-    {
+    for (service, network, is_open) in [
+        ("dav", office, false),
+        ("imap", office, false),
+        ("jmap", anywhere, true),
+        ("http", office, false),
+    ] {
         let rule = json!({"name": service, "services": [service], "networks": [network]});
         let made = node.command_line().send("POST", "/api/v1/access-rules", Some(rule)).await;
         assert!(made.status.is_success());

@@ -27,7 +27,7 @@ impl SenderContext {
         let asked = store.request(Request::Submissions(WhichSubmissions::Due(now))).await;
         let Ok(Response::Submissions(due)) = asked else { return };
         for held in due {
-            let hindrance = self.hindrance(AccountId(held.owner.0));
+            let hindrance = self.hindrance(AccountId(held.owner.0), &held.sender);
             let change = match hindrance {
                 Some(_) if !self.tell_unsent(&held).await => continue,
                 Some(_) => SubmissionChange::Cancel(held.id),
@@ -47,12 +47,17 @@ impl SenderContext {
     }
 
     /// Whoever stops a stolen account stops what it has left waiting.
-    fn hindrance(&self, owner: AccountId) -> Option<&'static str> {
+    fn hindrance(&self, owner: AccountId, from: &str) -> Option<&'static str> {
         let now = self.env.clock.now();
         if self.directory.account(owner).is_none_or(|account| account.has_left(now)) {
             return Some("it was held, and its sender's account is disabled or removed");
         }
-        is_locked(&self.directory, owner).then_some("it was held, and its sender is locked")
+        let directory = &self.directory;
+        let may = directory.may_send_as(owner, from) || directory.sends_for(owner, from).is_some();
+        if !from.is_empty() && !may {
+            return Some("it was held, and its sender may not use the address any more");
+        }
+        is_locked(directory, owner).then_some("it was held, and its sender is locked")
     }
 
     /// It stands among its owner's sent mail. Before it is cancelled, and once however often that is tried; false if it must be again.
@@ -60,8 +65,8 @@ impl SenderContext {
         let delivery = derived(&format!("{:032x} unsent", held.id.0));
         let from = Address::postmaster(&self.directory.cluster_name()).to_string();
         let text = format!(
-            "Your message that was to go on {} was sent to nobody: by then your account was disabled or locked for sending.\n\n\
-             It is still among your sent mail. Send it again when your administrator has opened the account.\n",
+            "Your message that was to go on {} was sent to nobody: by then your account was disabled or locked for sending, or the address was no longer yours.\n\n\
+             It is still among your sent mail. Ask your administrator, and send it again.\n",
             date_time(held.send_at)
         );
         let stamp = (self.host.as_str(), delivery.0, self.env.clock.now());

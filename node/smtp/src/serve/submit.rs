@@ -4,6 +4,7 @@ use futures_util::future::BoxFuture;
 use posthouse_auth::{Origin, Service};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, key};
+use posthouse_filter::rules::sending::is_locked;
 use posthouse_message::Header;
 use posthouse_store::{
     Deed, DeliveryId, Envelope, EnvelopeAddress, Holding, Letter, MailboxId, Message, PostOffice,
@@ -66,6 +67,10 @@ impl Context {
             tracing::info!(target: "security", user = ?account.name, from = %client, "an access rule forbids sending");
             let why = "a rule of your administrator does not let you send mail from this network";
             return Err(Unsent::Forbidden(why.to_owned()));
+        }
+        // it would be cancelled at its time, after the user was told that it goes
+        if holding.until.is_some() && is_locked(&self.directory, account.id) {
+            return Err(unsent(&Reply::SendingLocked.into()));
         }
         let user = self.user(&account, acting.map(|person| AccountId(person.0)));
         let peer =
