@@ -46,7 +46,7 @@ export function AmountInput(props: {
   const change = (number: number | string, worth: number) => {
     setNumber(number);
     setWorth(worth);
-    props.onChange(number === "" ? null : Math.round(Number(number) * worth));
+    props.onChange(number === "" ? null : Math.max(Math.sign(Number(number)), Math.round(Number(number) * worth)));
   };
   return (
     <Input.Wrapper id={id} label={props.label} description={props.description || undefined} error={props.error}>

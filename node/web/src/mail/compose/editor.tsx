@@ -137,8 +137,12 @@ export function Editor({ writing, isInFront, show, done }: { writing: Writing; i
     // it would wait where nobody sees it
     if (trouble && !mayWorkLater(trouble) && !writing.isSaved) return show(false);
     takeTyped();
-    if (writing.draft.version > 0) notify({ text: trouble ? t("The draft is saved as soon as the server can be reached.") : t("The message is in Drafts.") });
     writing.close("closed");
+    // said only when it is known; a draft that is refused opens again
+    if (writing.draft.version > 0) writing.save().then(() => notify({ text: t("The message is in Drafts.") }), (error: unknown) => {
+      if (mayWorkLater(error)) notify({ text: t("The draft is saved as soon as the server can be reached.") });
+      writing.saveIn(0);
+    });
     done();
   };
   const answer = (run?: () => void) => {

@@ -1,5 +1,5 @@
 // How the editor is opened. It is loaded when somebody first writes.
-import { useSyncExternalStore } from "react";
+import { signal } from "../shell/signal";
 
 export interface Address { name?: string | null; email: string }
 
@@ -13,22 +13,11 @@ export type Wish =
 /** Is in `localStorage` while the browser may have drafts: without any, the first screen loads nothing for them. */
 export const KEPT = "posthouse-drafts";
 
-let wishes: { id: number; wish: Wish }[] = [];
+const wishes = signal<{ id: number; wish: Wish }[]>([]);
 let count = 0;
-const listeners = new Set<() => void>();
 
-function keep(next: typeof wishes) {
-  wishes = next;
-  listeners.forEach((listener) => listener());
-}
-
-export const compose = (wish: Wish) => keep([...wishes, { id: ++count, wish }]);
-export const closeEditor = (id: number) => keep(wishes.filter((one) => one.id !== id));
-
-function subscribe(listener: () => void) {
-  listeners.add(listener);
-  return () => void listeners.delete(listener);
-}
+export const compose = (wish: Wish) => wishes.set([...wishes.get(), { id: ++count, wish }]);
+export const closeEditor = (id: number) => wishes.set(wishes.get().filter((one) => one.id !== id));
 
 /** Editors that are open. */
-export const useEditors = () => useSyncExternalStore(subscribe, () => wishes);
+export const useEditors = wishes.use;

@@ -156,10 +156,11 @@ export class Writing {
     clearTimeout(this.timer);
     return this.inTurn(async () => {
       if (this.isOver) return;
-      const hadFailed = this.failures > 0;
+      // discarded in the middle of this save, it is tidied by the next
+      const [hadFailed, isDiscarded] = [this.failures > 0, this.draft.end === "discarded"];
       try {
         if (!this.isSaved && this.draft.end !== "discarded") await this.store();
-        if (this.draft.isUntidy) await this.tidy();
+        if (this.draft.isUntidy || (isDiscarded && this.draft.emailId)) await this.tidy();
       } catch (error) {
         this.failures ||= 1;
         this.tell(error);
@@ -169,7 +170,7 @@ export class Writing {
       }
       this.failures = 0;
       if (hadFailed) this.tell(null);
-      if (this.draft.end === "discarded" || (this.draft.end && this.isSaved)) await this.leave();
+      if (this.draft.end === "discarded" ? isDiscarded : this.draft.end && this.isSaved) await this.leave();
     });
   }
 

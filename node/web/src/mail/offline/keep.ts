@@ -95,6 +95,8 @@ async function keepPages() {
 
 export async function keep() {
   if (!mayKeep()) return void (await Promise.all([removeOthers(), removeWorker()]));
+  // a note that was not saved before a reload goes on in whatever area one is
+  if ((sessionStorage.getItem(`posthouse-notes-${ownAccount()}`) ?? "{}") !== "{}") import("../notes/saving").catch(() => undefined);
   await keepChanges();
   keepLists();
   await removeOthers();

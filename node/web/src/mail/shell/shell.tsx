@@ -76,7 +76,7 @@ function Conditions() {
   useEffect(() => onSign("release", (release) => setOutdated(!!start.release && release !== start.release)), []);
   return (
     <div className="shell-conditions" role="status">
-      {!isReachable && <p>{t("No connection. What you change is sent when it is back.")}</p>}
+      {!isReachable && <p>{t("No connection. Changes to messages and notes are sent when it is back.")}</p>}
       {isReachable && isOutdated && <p>{t("There is a new release.")} <button type="button" onClick={() => location.reload()}>{t("Reload")}</button></p>}
     </div>
   );

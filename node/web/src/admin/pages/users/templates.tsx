@@ -37,7 +37,7 @@ export function TemplatesPage() {
               columns={[
                 { title: "Template", cell: (one) => one.name, by: true },
                 { title: "Groups", cell: (one) => one.group_names.filter(Boolean).join(", ") || "—", by: true },
-                { title: "Largest mailbox", cell: (one) => (one.quota_bytes === 0 ? "unlimited" : one.quota_bytes ? bytes(one.quota_bytes) : "—"), by: (one) => one.quota_bytes },
+                { title: "Largest mailbox", cell: (one) => (one.quota_bytes === 0 ? "unlimited" : one.quota_bytes ? bytes(one.quota_bytes) : "—"), by: (one) => (one.quota_bytes === 0 ? Number.MAX_SAFE_INTEGER : one.quota_bytes) },
                 { title: "Addresses", cell: (one) => one.addresses.join(", ") || "—" },
                 { title: "Administers", cell: (one) => (one.rights === "none" ? "—" : rightsLabel(one.rights)), by: true },
               ]} />
