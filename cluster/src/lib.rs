@@ -21,7 +21,8 @@
 /// 9. Mail is judged: a message goes into another folder than INBOX, and what was learnt of spam.
 /// 10. Events, tasks, notes and contacts.
 /// 11. Messages with ids and threads that last, uploads, mail that is held back, and what the pages for mail keep.
-pub const LEVEL: u32 = 11;
+/// 12. What was deleted can be got back; the archive; backups by a timetable; moving in.
+pub const LEVEL: u32 = 12;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;

@@ -67,6 +67,20 @@ pub enum Space {
     Preferences,
     /// What the pages for mail look like, and what users may do there. Key: domain, or nought for all others. Level 11.
     Appearance,
+    /// How long what was deleted can be got back, and what is cleaned out by age. Key: nought for all, domain or account. Level 12.
+    Keeping,
+    /// The mailbox of a user who was removed. Key: the account that it had. Level 12.
+    KeptMailbox,
+    /// What is archived, for how long, and where it lies. Key: nought for the rules, else an id of its own. Level 12.
+    Archive,
+    /// Mail that must not be erased. Key: its own id. Level 12.
+    Hold,
+    /// Who may search the archive. Key: account. Level 12.
+    ArchiveRight,
+    /// Where backups go, and when. Key: its own id. Level 12.
+    BackupPlan,
+    /// A move from another server or from files. Key: its own id, then that of a person. Level 12.
+    Migration,
 }
 
 impl Space {
@@ -101,6 +115,13 @@ impl Space {
         Self::Identity,
         Self::Preferences,
         Self::Appearance,
+        Self::Keeping,
+        Self::KeptMailbox,
+        Self::Archive,
+        Self::Hold,
+        Self::ArchiveRight,
+        Self::BackupPlan,
+        Self::Migration,
     ];
 
     /// How it is called in the database and in the audit log.
@@ -135,6 +156,13 @@ impl Space {
             Self::Identity => "signature",
             Self::Preferences => "preference",
             Self::Appearance => "look of the pages",
+            Self::Keeping => "rule for keeping mail",
+            Self::KeptMailbox => "kept mailbox",
+            Self::Archive => "rule of the archive",
+            Self::Hold => "hold",
+            Self::ArchiveRight => "right to search the archive",
+            Self::BackupPlan => "plan for backups",
+            Self::Migration => "move from elsewhere",
         }
     }
 
@@ -160,6 +188,13 @@ impl Space {
             | Self::Booking
             | Self::Publication => crate::Share::LEVEL,
             Self::Identity | Self::Preferences | Self::Appearance => 11,
+            Self::Keeping
+            | Self::KeptMailbox
+            | Self::Archive
+            | Self::Hold
+            | Self::ArchiveRight
+            | Self::BackupPlan
+            | Self::Migration => 12,
             _ => 4,
         }
     }
@@ -191,6 +226,8 @@ impl Space {
                 | Self::Publication
                 | Self::Identity
                 | Self::Preferences
+                | Self::Keeping
+                | Self::ArchiveRight
         )
     }
 

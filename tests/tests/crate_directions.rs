@@ -22,11 +22,13 @@ const RUNGS: &[&[&str]] = &[
         "posthouse-dav",
         "posthouse-jmap",
     ],
-    &["posthouse-planner"],
+    &["posthouse-planner", "posthouse-migration", "posthouse-backups"],
+    &["posthouse-keeping"],
+    &["posthouse-archive"],
     &["posthouse-auth", "posthouse-filter", "posthouse-groupware"],
-    &["posthouse-store", "posthouse-sources", "posthouse-netlogon"],
+    &["posthouse-store", "posthouse-sources", "posthouse-netlogon", "posthouse-foreign"],
     &["posthouse-directory"],
-    &["posthouse-cluster", "posthouse-message"],
+    &["posthouse-cluster", "posthouse-message", "posthouse-places"],
 ];
 
 /// Lower than the rungs say, on purpose: a store knows nothing of the directory.

@@ -1,0 +1,2 @@
+//! The archive: what is kept of all mail, for how long, who finds it, and the proof that it is unchanged.
+#![forbid(unsafe_code)]

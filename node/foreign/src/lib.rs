@@ -1,0 +1,2 @@
+//! Mail, calendars and people as other servers and their files have them. Knows nothing of ours.
+#![forbid(unsafe_code)]
