@@ -1,2 +1,6 @@
 //! Mail, calendars and people as other servers and their files have them. Knows nothing of ours.
 #![forbid(unsafe_code)]
+
+mod source;
+
+pub use source::{Entry, Fetched, Flags, Folder, Listing, Problem, Role, Source, Trouble};
