@@ -669,7 +669,7 @@ impl Directory {
         self.read(|index| index.primary().map(|domain| domain.name.clone()).unwrap_or_default())
     }
 
-    /// The store of the mailbox of a user, or of the calendar of a room; `None` if there is neither.
+    /// The store of the mailbox of a user, of the calendar of a room, or of a kept mailbox; `None` if there is none of them.
     pub fn store_of(&self, account: AccountId) -> Option<StoreId> {
         self.read(|index| match &index.view(account)?.kind {
             KindView::User(user) => Some(store_of(user.store)),
@@ -679,6 +679,7 @@ impl Directory {
             }
             _ => None,
         })
+        .or_else(|| self.store_of_kept(account))
     }
 
     /// Rooms and things, each of which has a calendar.

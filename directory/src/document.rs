@@ -67,9 +67,9 @@ pub enum Space {
     Preferences,
     /// What the pages for mail look like, and what users may do there. Key: domain, or nought for all others. Level 11.
     Appearance,
-    /// How long what was deleted can be got back, and what is cleaned out by age. Key: nought for all, domain or account. Level 12.
+    /// How long what was deleted can be got back, and what is cleaned out by age: [`crate::Keeping`]. Key: nought for all, domain or account. Level 12.
     Keeping,
-    /// The mailbox of a user who was removed. Key: the account that it had. Level 12.
+    /// The mailbox of a user who was removed: [`crate::KeptMailbox`]. Key: the account that it had. Level 12.
     KeptMailbox,
     /// What is archived, for how long, and where it lies. Key: nought for the rules, else an id of its own. Level 12.
     Archive,

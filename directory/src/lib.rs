@@ -17,6 +17,8 @@ mod document;
 mod entry;
 mod from_source;
 mod index;
+mod keeping;
+mod kept;
 mod learnt;
 mod leaver;
 mod live;
@@ -51,6 +53,8 @@ pub use entry::{
     UserView,
 };
 pub use from_source::{Forward, ForwardTo, FromSource, Writers};
+pub use keeping::{Keeping, KeepingFor};
+pub use kept::KeptMailbox;
 pub use learnt::{Learnt, Lesson};
 pub use leaver::{LeaverMail, LeaverPolicy, Succession};
 pub use machine::{Beginning, COPY, agreed_level, begin, proposed_at};

@@ -10,6 +10,7 @@ mod domains;
 mod ephemerals;
 mod facts;
 mod invites;
+mod kept;
 mod learning;
 mod load;
 mod mailboxes;

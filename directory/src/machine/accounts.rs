@@ -275,6 +275,7 @@ impl Step<'_> {
             self.drop_member(group, id)?;
         }
         self.end_moves_of(id)?;
+        self.keep_mailbox(&account)?;
         rows::remove_account(self.db, id)?;
         self.drop_documents(crate::Space::is_of_accounts, id.0.as_bytes())?;
         self.effect.accounts.insert(id);

@@ -46,6 +46,9 @@ impl Step<'_> {
                 self.db.prepare_cached(sql)?.execute(params![name, key])?;
                 let whose = self.whose(space, &key)?;
                 self.say(format!("removed a {name}{whose}"));
+                if let (Space::KeptMailbox, Ok(id)) = (space, uuid::Uuid::from_slice(&key)) {
+                    self.forget_kept(AccountId(id))?;
+                }
             }
             None => return Ok(()),
         }
@@ -63,7 +66,7 @@ impl Step<'_> {
         }
     }
 
-    fn has_document(&self, space: Space, key: &[u8]) -> Res<bool> {
+    pub(super) fn has_document(&self, space: Space, key: &[u8]) -> Res<bool> {
         let sql = "select 1 from document where space = ? and key = ?";
         let found = self
             .db

@@ -105,6 +105,10 @@ impl Step<'_> {
         if facts::level(self.db)? < 2 {
             return Ok(());
         }
+        if let Some(store) = self.kept_store(account.id)? {
+            user.store = Some(store);
+            return Ok(());
+        }
         let is_out_of_use = match user.store {
             Some(store) => rows::store(self.db, store)?.is_some_and(|store| !store.takes()),
             None => true,
@@ -154,6 +158,9 @@ impl Step<'_> {
     /// [`crate::Change::SetStore`].
     pub(super) fn set_store(&mut self, id: AccountId, store: StoreId) -> Res<()> {
         let target = self.usable_store(store)?;
+        if self.kept_store(id)?.is_some() {
+            return self.set_kept_store(id, target.id);
+        }
         let before = self.existing(id)?;
         if self.home(&before)? == store {
             return Ok(());

@@ -40,9 +40,14 @@ impl Step<'_> {
         if rows::mailbox_move(self.db, wish.id)?.is_some() {
             return Err(ChangeRefusal::Exists.into());
         }
-        let account = self.existing(wish.account)?;
-        let whom = qualified(self.db, &account)?;
-        wish.from = self.home(&account)?;
+        let (whom, from) = match self.kept_store(wish.account)? {
+            Some(store) => ("a removed account".to_owned(), store),
+            None => {
+                let account = self.existing(wish.account)?;
+                (qualified(self.db, &account)?, self.home(&account)?)
+            }
+        };
+        wish.from = from;
         self.usable_store(wish.to)?;
         if wish.from == wish.to {
             let text = format!("the mailbox of {whom} is in store {} already", wish.to.0);

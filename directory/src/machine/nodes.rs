@@ -264,7 +264,8 @@ impl Step<'_> {
             }
             if store.replicas.is_empty() {
                 store.retired = true;
-                lost.push((store.id, mailboxes::number(self.db, store.id)?));
+                let kept = self.kept_in(store.id)?.len() as u64;
+                lost.push((store.id, mailboxes::number(self.db, store.id)? + kept));
             }
             self.write_store(&store)?;
         }
@@ -295,6 +296,7 @@ impl Step<'_> {
     /// The mailboxes of a lost store begin anew in other stores: where a move has left something of them, or empty.
     fn begin_anew(&mut self, lost: StoreId) -> Res<()> {
         let heirs = self.heirs(lost)?;
+        self.lose_kept(lost, &heirs)?;
         let sql = "select account from mailbox where store = ? order by account";
         for id in rows::ids(self.db, sql, [mailboxes::column(lost)?])? {
             let Some(mut account) = rows::account(self.db, id)? else { continue };

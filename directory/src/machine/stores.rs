@@ -100,7 +100,7 @@ impl Step<'_> {
     /// [`crate::Change::RemoveStore`].
     pub(super) fn remove_store(&mut self, id: StoreId) -> Res<()> {
         let store = self.existing_store(id)?;
-        let mailboxes = mailboxes::number(self.db, id)?;
+        let mailboxes = mailboxes::number(self.db, id)? + self.kept_in(id)?.len() as u64;
         if !store.retired || mailboxes > 0 {
             let text = match store.retired {
                 true => format!("store {} still has {mailboxes} mailboxes", id.0),

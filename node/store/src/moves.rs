@@ -396,6 +396,13 @@ pub enum Export {
         /// Whose.
         mailbox: MailboxId,
     },
+
+    // --- level 12 ---
+    /// A portion of the mailboxes that are at home in this store → [`Exported::Mailboxes`].
+    Mailboxes {
+        /// Only those with a higher id.
+        after: MailboxId,
+    },
 }
 
 /// Answers to [`Export`].
@@ -450,6 +457,8 @@ pub enum Exported {
     EmailsState(EmailsState),
     /// Level 11. Folders with the places of their last emails.
     LastEmails(Vec<(FolderId, Position)>),
+    /// Level 12. Mailboxes by id; none: there are no more.
+    Mailboxes(Vec<MailboxId>),
 }
 
 /// State of a mailbox that leaves a store, or left it.

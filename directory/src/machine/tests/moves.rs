@@ -227,3 +227,33 @@ fn a_finished_move_can_be_cancelled_when_its_mailbox_has_begun_anew_in_a_third_s
         assert_eq!(of(&lab, 1).state, then, "level {level}, {is_lost}, {home}");
     }
 }
+
+#[test]
+fn a_kept_mailbox_moves_holds_its_store_and_goes_back_to_its_user() {
+    use crate::{KeptMailbox, Space, kept::store_key};
+    let mut lab = lab();
+    let kept_in = |lab: &Lab| {
+        let noted = lab.live.index.read().document(Space::KeptMailbox, &store_key(id(10)));
+        noted.map(|store| store.to_string())
+    };
+    lab.ok(KeptMailbox::default().remove_user(id(10)));
+    assert_eq!(kept_in(&lab).as_deref(), Some("1"));
+
+    lab.ok(wish(1, id(10), 2));
+    for step in [MoveState::Running, MoveState::Switching, MoveState::Done] {
+        lab.ok(state(1, step));
+    }
+    assert_eq!(kept_in(&lab).as_deref(), Some("2"));
+    let removal = lab.run(Change::RemoveNode { id: 2, force: false });
+    assert!(matches!(removal, Err(ChangeRefusal::WouldLose(_))), "{removal:?}");
+    lab.ok(Change::RetireStore(StoreId(2)));
+    assert!(matches!(lab.run(Change::RemoveStore(StoreId(2))), Err(ChangeRefusal::StoreInUse(_))));
+
+    let again = Change::PutAccount(Box::new(user(10, "anna", &[])));
+    lab.ok(Change::All(vec![again, KeptMailbox::forget(id(10))]));
+    assert_eq!((whereabouts(&lab, 10), kept_in(&lab)), (2, None));
+
+    lab.ok(KeptMailbox::default().remove_user(id(10)));
+    lab.ok(Change::RemoveNode { id: 2, force: true });
+    assert!(lab.live.index.read().documents(Space::KeptMailbox, &[]).is_empty());
+}

@@ -55,6 +55,7 @@ pub(crate) fn export(db: &Connection, what: Export) -> Result<Response, Stop> {
         Export::LastEmails { mailbox } => {
             Exported::LastEmails(moved::last(db, &read::mailbox(db, mailbox)?)?)
         }
+        Export::Mailboxes { after } => mailboxes(db, after)?,
         Export::EmailsState { mailbox } => {
             Exported::EmailsState(moved::state(db, &read::mailbox(db, mailbox)?)?)
         }
@@ -64,6 +65,19 @@ pub(crate) fn export(db: &Connection, what: Export) -> Result<Response, Stop> {
 
 pub(super) fn folder_state(row: FolderRow) -> FolderState {
     FolderState { folder: row.folder, horizon: row.horizon, tombstones: row.tombstones }
+}
+
+/// What is being moved has the id of its move or is frozen, and what is being erased has an id that begins with all bits set.
+fn mailboxes(db: &Connection, after: MailboxId) -> Result<Exported, Stop> {
+    let sql =
+        "SELECT uuid FROM mailboxes WHERE uuid > ? AND uuid < x'ffffffffffffffff' AND frozen = 0
+               AND uuid NOT IN (SELECT id FROM arrivals) AND uuid NOT IN (SELECT id FROM departures)
+               ORDER BY uuid LIMIT 5000";
+    let mut statement = cached(db, sql)?;
+    let ids = statement.query_map([after.0.as_bytes()], |row| {
+        Ok(MailboxId(uuid::Uuid::from_bytes(row.get(0)?)))
+    })?;
+    Ok(Exported::Mailboxes(ids.collect::<Result<_, _>>()?))
 }
 
 fn whole(db: &Connection, mailbox: MailboxId) -> Result<Exported, Stop> {

@@ -1,0 +1,74 @@
+//! The stores of kept mailboxes. Nothing here has an effect before there is a document of [`Space::KeptMailbox`].
+
+use std::collections::BTreeMap;
+
+use rusqlite::{OptionalExtension, params};
+
+use super::{
+    rows,
+    step::{Res, Step},
+};
+use crate::{Account, AccountId, Space, StoreId, kept::store_key};
+
+const SPACE: Space = Space::KeptMailbox;
+
+impl Step<'_> {
+    /// The store of a kept mailbox; `None` if there is none of this id.
+    pub(super) fn kept_store(&self, id: AccountId) -> Res<Option<StoreId>> {
+        let sql = "select value from document where space = ? and key = ?";
+        let key = params![SPACE.name(), store_key(id)];
+        let noted: Option<String> =
+            self.db.prepare_cached(sql)?.query_row(key, |row| row.get(0)).optional()?;
+        Ok(noted.and_then(|store| store.parse().ok()).map(StoreId))
+    }
+
+    /// Notes where a kept mailbox is.
+    pub(super) fn set_kept_store(&mut self, id: AccountId, store: StoreId) -> Res<()> {
+        let sql = "insert into document (space, key, value) values (?, ?, ?)
+                   on conflict (space, key) do update set value = excluded.value";
+        let key = store_key(id);
+        self.db.prepare_cached(sql)?.execute(params![SPACE.name(), key, store.0.to_string()])?;
+        self.effect.documents.insert((SPACE, key));
+        Ok(())
+    }
+
+    /// An account goes. If its mailbox is to be kept, this is the last moment at which its store is known.
+    pub(super) fn keep_mailbox(&mut self, account: &Account) -> Res<()> {
+        if !self.has_document(SPACE, account.id.0.as_bytes())? {
+            return Ok(());
+        }
+        let store = self.home(account)?;
+        self.set_kept_store(account.id, store)
+    }
+
+    /// Forgets a kept mailbox with all that is to be done with it.
+    pub(super) fn forget_kept(&mut self, id: AccountId) -> Res<()> {
+        // a user who has it back goes on with its move
+        if rows::account(self.db, id)?.is_none() {
+            self.end_moves_of(id)?;
+        }
+        self.drop_documents(|space| matches!(space, SPACE | Space::Succession), id.0.as_bytes())
+    }
+
+    /// The kept mailboxes of a store.
+    pub(super) fn kept_in(&self, store: StoreId) -> Res<Vec<AccountId>> {
+        let sql = "select substr(key, 1, 16) from document
+                   where space = ? and length(key) > 16 and value = ? order by key";
+        Ok(rows::ids(self.db, sql, params![SPACE.name(), store.0.to_string()])?)
+    }
+
+    /// A store is lost. Its kept mailboxes are where a move has left something of them, or nowhere.
+    pub(super) fn lose_kept(
+        &mut self,
+        lost: StoreId,
+        heirs: &BTreeMap<AccountId, StoreId>,
+    ) -> Res<()> {
+        for id in self.kept_in(lost)? {
+            match heirs.get(&id) {
+                Some(heir) => self.set_kept_store(id, *heir)?,
+                None => self.forget_kept(id)?,
+            }
+        }
+        Ok(())
+    }
+}
