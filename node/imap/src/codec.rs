@@ -15,7 +15,7 @@ mod sort;
 pub mod structure;
 #[cfg(test)]
 mod tests;
-pub mod utf7;
+pub use posthouse_message::utf7;
 mod write;
 
 pub use command::*;

@@ -16,6 +16,7 @@ mod object;
 mod params;
 mod structure;
 mod taken;
+pub mod utf7;
 
 pub use address::{
     address_list, addresses, encode as encode_words, mailbox_list, write as write_addresses,

@@ -38,6 +38,13 @@ impl From<Refusal> for PrepareError {
     }
 }
 
+impl Message {
+    /// As [`Request::Append`] stores it: the same, unless it has NULs.
+    pub fn as_stored(&self) -> Self {
+        Self(binary::encoded(self.0.clone()))
+    }
+}
+
 /// Takes time in proportion to the length of the messages.
 pub(crate) fn prepare(mut call: Call) -> Result<Prepared, PrepareError> {
     let mut messages = take_messages(&mut call.request);

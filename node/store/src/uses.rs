@@ -114,6 +114,14 @@ const NAMES: &[(FolderUse, &[&str])] = &[
     ),
 ];
 
+impl FolderUse {
+    /// What programs mean by a folder of this name, if anything.
+    pub fn of_name(name: &str) -> Option<Self> {
+        use unicode_normalization::UnicodeNormalization as _;
+        of_name(&name.nfc().collect::<String>())
+    }
+}
+
 /// The use of a folder by its name, at the top or right below INBOX; composed (NFC).
 pub(crate) fn of_name(name: &str) -> Option<FolderUse> {
     let own = match name.split_once('/') {

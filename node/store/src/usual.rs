@@ -15,6 +15,25 @@ pub const USUAL_FOLDERS: &[(FolderUse, &str, &str)] = &[
     (FolderUse::Contacts, "contacts", "Contacts"),
 ];
 
+impl MailboxId {
+    const LEDGER: &[u8] = b"moving";
+
+    /// Of a mailbox that belongs to nobody: a move from elsewhere notes in it what it has brought.
+    pub fn ledger(of: &[u8]) -> Self {
+        let mut bytes = [0; 16];
+        let hash = blake3::hash(of);
+        bytes.iter_mut().zip(Self::LEDGER.iter().chain(hash.as_bytes())).for_each(|(to, from)| {
+            *to = *from;
+        });
+        Self(uuid::Uuid::from_bytes(bytes))
+    }
+
+    /// Whether it is such a one.
+    pub fn is_ledger(self) -> bool {
+        self.0.as_bytes().starts_with(Self::LEDGER)
+    }
+}
+
 impl Stores {
     /// Folders of objects, those that everybody has among them: they are made when somebody looks for the first time. `viewer`: as in
     /// [`Request::ObjectFolders`].
