@@ -1,0 +1,174 @@
+//! A folder of this machine.
+
+use std::{
+    ffi::OsString,
+    fs::{self, DirBuilder, File, OpenOptions},
+    io::{self, Read, Seek, SeekFrom, Write},
+    os::unix::{
+        ffi::{OsStrExt, OsStringExt},
+        fs::{DirBuilderExt, MetadataExt, OpenOptionsExt},
+    },
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use bytes::Bytes;
+use nix::fcntl::OFlag;
+use tokio::sync::Semaphore;
+
+use crate::{Entry, Error, Fault, Kind, Place, Result, async_trait, names};
+
+/// A mount that hangs keeps every thread that touches it: it gets no more than these.
+const THREADS: usize = 16;
+
+pub(crate) struct Folder {
+    root: PathBuf,
+    mount: Option<PathBuf>,
+    threads: Arc<Semaphore>,
+}
+
+fn is_mounted(path: &Path) -> bool {
+    let device = |path: &Path| fs::metadata(path).map(|found| found.dev());
+    matches!((device(path), device(&path.join(".."))), (Ok(own), Ok(above)) if own != above)
+}
+
+/// Where the file system of a folder is mounted, unless that is `/`.
+pub(crate) async fn mount_of(path: &str) -> Result<Option<String>> {
+    let folder = Folder::new(path, None);
+    let looked = folder.work(path, |root, _| {
+        let mount = root.ancestors().find(|path| is_mounted(path));
+        Ok(mount.map(|mount| mount.to_string_lossy().into_owned()))
+    });
+    let late = |_| Fault::Away.of("no answer");
+    let found = tokio::time::timeout(crate::net::CONNECTING, looked).await.map_err(late).flatten();
+    found.map_err(|error| error.fault.of(format!("{path}: {}", error.what)))
+}
+
+/// The real path, if no link on the way leads out of `root`.
+fn inside(root: &Path, path: &Path) -> io::Result<PathBuf> {
+    let real = root.join(path).canonicalize()?;
+    let leaves =
+        || io::Error::new(io::ErrorKind::PermissionDenied, "a link leads out of the place");
+    if real.starts_with(root) { Ok(real) } else { Err(leaves()) }
+}
+
+/// Makes the folders of `path` so that they outlast a power cut.
+fn make_folders(root: &Path, path: &Path) -> io::Result<PathBuf> {
+    let mut at = root.to_owned();
+    for name in path {
+        match DirBuilder::new().mode(0o700).create(at.join(name)) {
+            Ok(()) => File::open(&at)?.sync_all()?,
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            Err(error) => return Err(error),
+        }
+        at = inside(root, &at.join(name))?;
+    }
+    Ok(at)
+}
+
+fn parts(path: &Path) -> (&Path, &std::ffi::OsStr) {
+    (path.parent().unwrap_or(Path::new("")), path.file_name().unwrap_or_default())
+}
+
+impl Folder {
+    pub(crate) fn new(root: &str, mount: Option<&str>) -> Self {
+        let threads = Arc::new(Semaphore::new(THREADS));
+        Self { root: root.into(), mount: mount.map(PathBuf::from), threads }
+    }
+
+    /// Runs `work` with the real root and the path below it, if the place is there. The root is never made: it would
+    /// be made on the node's own disk.
+    async fn work<T: Send + 'static>(
+        &self,
+        path: &str,
+        work: impl FnOnce(&Path, &Path) -> io::Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let (root, mount, path) = (self.root.clone(), self.mount.clone(), path.to_owned());
+        let turn = self.threads.clone().acquire_owned().await;
+        let done = tokio::task::spawn_blocking(move || {
+            let _turn = turn;
+            if let Some(mount) = mount.filter(|mount| !is_mounted(mount)) {
+                return Err(Fault::Away.of(format!("nothing is mounted at {}", mount.display())));
+            }
+            let root = root.canonicalize().map_err(|error| match error.kind() {
+                io::ErrorKind::PermissionDenied => Error::io("the folder", &error),
+                _ => Fault::Away.of(format!("the folder is not there: {error}")),
+            })?;
+            let below = PathBuf::from(OsString::from_vec(names::bytes(&path)));
+            let subject = if path.is_empty() { "the folder".into() } else { names::shown(&path) };
+            work(&root, &below).map_err(|error| Error::io(&subject, &error))
+        });
+        done.await.map_err(|error| Fault::Failed.of(error.to_string()))?
+    }
+}
+
+#[async_trait]
+impl Place for Folder {
+    async fn list(&self, folder: &str) -> Result<Vec<Entry>> {
+        self.work(folder, |root, path| {
+            let mut all = Vec::new();
+            for entry in fs::read_dir(inside(root, path)?)? {
+                let entry = entry?;
+                let found = match entry.metadata() {
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                    found => found.ok(),
+                };
+                let (kind, size) = match &found {
+                    Some(found) if found.is_file() => (Kind::File, found.len()),
+                    Some(found) if found.is_dir() => (Kind::Folder, 0),
+                    _ => (Kind::Other, 0),
+                };
+                let name = names::text(entry.file_name().as_bytes());
+                all.push(Entry { name, kind, size, modified: found.map(|found| found.mtime()) });
+            }
+            Ok(all)
+        })
+        .await
+    }
+
+    async fn read_range(&self, path: &str, offset: u64, length: u64) -> Result<Bytes> {
+        self.work(path, move |root, path| {
+            // opening a pipe would wait for its writer
+            let flags = OFlag::O_NONBLOCK | OFlag::O_NOFOLLOW;
+            let mut file = OpenOptions::new()
+                .read(true)
+                .custom_flags(flags.bits())
+                .open(inside(root, path)?)?;
+            let found = file.metadata()?;
+            if !found.is_file() {
+                return Err(io::Error::new(io::ErrorKind::IsADirectory, "it is no file"));
+            }
+            let length = length.min(found.len().saturating_sub(offset));
+            let mut content = Vec::with_capacity(usize::try_from(length).unwrap_or(0));
+            file.seek(SeekFrom::Start(offset.min(found.len())))?;
+            file.take(length).read_to_end(&mut content)?;
+            Ok(content.into())
+        })
+        .await
+    }
+
+    async fn put(&self, path: &str, content: Bytes) -> Result<()> {
+        self.work(path, move |root, path| {
+            let (folder, name) = parts(path);
+            let folder = make_folders(root, folder)?;
+            let temporary = folder.join(names::temporary());
+            let mut file =
+                OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
+            let written = file.write_all(&content).and_then(|()| file.sync_all());
+            if let Err(error) = written.and_then(|()| fs::rename(&temporary, folder.join(name))) {
+                let _ = fs::remove_file(&temporary);
+                return Err(error);
+            }
+            File::open(&folder)?.sync_all()
+        })
+        .await
+    }
+
+    async fn remove(&self, path: &str) -> Result<()> {
+        self.work(path, |root, path| {
+            let (folder, name) = parts(path);
+            fs::remove_file(inside(root, folder)?.join(name))
+        })
+        .await
+    }
+}

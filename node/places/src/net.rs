@@ -1,0 +1,192 @@
+//! Connections to a server that an administrator has named, with TLS or without.
+
+use std::{
+    net::{IpAddr, SocketAddr},
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use rustls::{
+    ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
+    client::{
+        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+        verify_server_cert_signed_by_trust_anchor, verify_server_name,
+    },
+    crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature},
+    server::ParsedCertificate,
+};
+use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::TcpStream,
+    time::timeout,
+};
+use tokio_rustls::{TlsConnector, client::TlsStream};
+
+use crate::{Fault, Result};
+
+/// How long finding a server, connecting to it or a handshake may take.
+pub(crate) const CONNECTING: Duration = Duration::from_secs(20);
+
+static ROOTS: LazyLock<RootCertStore> = LazyLock::new(|| {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    roots
+});
+
+/// A connection of either kind: `Box<dyn Stream>`.
+pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
+
+fn bare(host: &str) -> &str {
+    host.trim_matches(['[', ']'])
+}
+
+/// Refuses what is neither the name nor the address of a host.
+pub fn check_host(host: &str) -> Result<()> {
+    if bare(host).parse::<IpAddr>().is_ok() || ServerName::try_from(host).is_ok() {
+        return Ok(());
+    }
+    Err(Fault::Invalid.of("A server is given by its name or address alone"))
+}
+
+/// The addresses of a host.
+pub(crate) async fn find(host: &str, port: u16) -> Result<Vec<SocketAddr>> {
+    match timeout(CONNECTING, tokio::net::lookup_host((bare(host), port))).await {
+        Ok(Ok(found)) => Ok(found.collect()),
+        _ => Err(Fault::Away.of(format!("DNS gives no address for {host}"))),
+    }
+}
+
+/// Connects in the clear, to the first address that answers.
+pub async fn connect(host: &str, port: u16) -> Result<TcpStream> {
+    let mut why = "it has no address".to_owned();
+    let found = find(host, port).await?;
+    let each = CONNECTING / found.len().clamp(1, 4) as u32;
+    for address in found.into_iter().take(8) {
+        match timeout(each, TcpStream::connect(address)).await {
+            Ok(Ok(stream)) => {
+                let _ = stream.set_nodelay(true);
+                return Ok(stream);
+            }
+            Ok(Err(error)) => why = error.to_string(),
+            Err(_) => why = "no answer".to_owned(),
+        }
+    }
+    Err(Fault::Away.of(format!("{host} cannot be reached at port {port}: {why}")))
+}
+
+/// Starts TLS on a connection to `host`. With a fingerprint only that certificate is believed, whatever its names and
+/// dates; without, the authorities of the system decide. [`Fault::Untrusted`] tells what was shown.
+pub async fn secure<S: Stream>(
+    stream: S,
+    host: &str,
+    fingerprint: Option<&str>,
+) -> Result<TlsStream<S>> {
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let judge = Arc::new(Judge {
+        provider: provider.clone(),
+        pinned: pinned(fingerprint)?,
+        refused: Mutex::default(),
+    });
+    let config = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .map_err(|error| Fault::Failed.of(error.to_string()))?
+        .dangerous()
+        .with_custom_certificate_verifier(judge.clone())
+        .with_no_client_auth();
+    let name = ServerName::try_from(bare(host).to_owned())
+        .map_err(|_| Fault::Invalid.of(format!("{host} is no name of a server")))?;
+    let shaken = timeout(CONNECTING, TlsConnector::from(Arc::new(config)).connect(name, stream));
+    let shaken = shaken.await.map_err(|_| Fault::Away.of(format!("{host} does not start TLS")))?;
+    shaken.map_err(|error| match judge.refused.lock().take() {
+        Some(fingerprint) => {
+            let why = match judge.pinned {
+                Some(_) => "it is not the one that was entered".to_owned(),
+                None => error.to_string(),
+            };
+            let what = format!(
+                "The certificate of {host} is not trusted ({why}). Its SHA-256 is {fingerprint}"
+            );
+            Fault::Untrusted { fingerprint }.of(what)
+        }
+        None if error.kind() == std::io::ErrorKind::InvalidData => {
+            Fault::Failed.of(format!("{host} does not speak TLS 1.2 or 1.3 at this port: {error}"))
+        }
+        None => Fault::Away.of(format!("{host} broke off the start of TLS: {error}")),
+    })
+}
+
+/// The digits of a fingerprint, however it was written. An empty one is none.
+pub fn pinned(fingerprint: Option<&str>) -> Result<Option<String>> {
+    let digits = fingerprint.unwrap_or_default().replace([':', ' '], "").to_ascii_uppercase();
+    match digits.len() {
+        0 => Ok(None),
+        64 if digits.bytes().all(|b| b.is_ascii_hexdigit()) => Ok(Some(digits)),
+        _ => Err(Fault::Invalid.of("A fingerprint (SHA-256) has 64 hexadecimal digits")),
+    }
+}
+
+/// SHA-256 of a certificate in DER, as `AB:CD:…`.
+pub fn fingerprint(certificate: &[u8]) -> String {
+    let hash = ring::digest::digest(&ring::digest::SHA256, certificate);
+    hash.as_ref().iter().map(|byte| format!("{byte:02X}")).collect::<Vec<_>>().join(":")
+}
+
+/// Decides on the certificate of one connection.
+#[derive(Debug)]
+struct Judge {
+    provider: Arc<CryptoProvider>,
+    pinned: Option<String>,
+    /// The fingerprint of what it has refused.
+    refused: Mutex<Option<String>>,
+}
+
+impl ServerCertVerifier for Judge {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        _: &[u8],
+        now: UnixTime,
+    ) -> std::result::Result<ServerCertVerified, rustls::Error> {
+        let shown = fingerprint(certificate);
+        let verdict = match &self.pinned {
+            Some(pinned) if *pinned == shown.replace(':', "") => Ok(()),
+            Some(_) => Err(rustls::CertificateError::ApplicationVerificationFailure.into()),
+            None => ParsedCertificate::try_from(certificate).and_then(|parsed| {
+                let algorithms = self.provider.signature_verification_algorithms.all;
+                verify_server_cert_signed_by_trust_anchor(&parsed, &ROOTS, chain, now, algorithms)?;
+                verify_server_name(&parsed, name)
+            }),
+        };
+        if verdict.is_err() {
+            *self.refused.lock() = Some(shown);
+        }
+        verdict.map(|()| ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        dss: &DigitallySignedStruct,
+    ) -> std::result::Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls12_signature(message, cert, dss, &self.provider.signature_verification_algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        dss: &DigitallySignedStruct,
+    ) -> std::result::Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls13_signature(message, cert, dss, &self.provider.signature_verification_algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.provider.signature_verification_algorithms.supported_schemes()
+    }
+}
