@@ -81,6 +81,8 @@ pub enum Space {
     BackupPlan,
     /// A move from another server or from files. Key: its own id, then that of a person. Level 12.
     Migration,
+    /// A user whose mail still goes to the other server of the domain. Key: account. Level 12.
+    NotSwitched,
 }
 
 impl Space {
@@ -122,6 +124,7 @@ impl Space {
         Self::ArchiveRight,
         Self::BackupPlan,
         Self::Migration,
+        Self::NotSwitched,
     ];
 
     /// How it is called in the database and in the audit log.
@@ -163,6 +166,7 @@ impl Space {
             Self::ArchiveRight => "right to search the archive",
             Self::BackupPlan => "plan for backups",
             Self::Migration => "move from elsewhere",
+            Self::NotSwitched => "way of mail to the old server",
         }
     }
 
@@ -194,7 +198,8 @@ impl Space {
             | Self::Hold
             | Self::ArchiveRight
             | Self::BackupPlan
-            | Self::Migration => 12,
+            | Self::Migration
+            | Self::NotSwitched => 12,
             _ => 4,
         }
     }
@@ -228,6 +233,7 @@ impl Space {
                 | Self::Preferences
                 | Self::Keeping
                 | Self::ArchiveRight
+                | Self::NotSwitched
         )
     }
 

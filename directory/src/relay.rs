@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{Change, Directory, DomainId, Space};
+use crate::{AccountId, Change, Directory, DomainId, Space};
 
 /// How the connection to a relay host is protected.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +55,12 @@ impl Relay {
         let value = relay.and_then(|relay| serde_json::to_string(relay).ok());
         Change::PutDocument { space: Space::Elsewhere, key: key(Some(domain)), value }
     }
+
+    /// The change that leaves a user's mail with the other server of the domain, or brings it here.
+    pub fn set_switched(user: AccountId, is_here: bool) -> Change {
+        let (key, value) = (user.0.as_bytes().to_vec(), (!is_here).then(|| "true".to_owned()));
+        Change::PutDocument { space: Space::NotSwitched, key, value }
+    }
 }
 
 fn key(domain: Option<DomainId>) -> Vec<u8> {
@@ -72,6 +78,16 @@ impl Directory {
     pub fn elsewhere(&self, domain: DomainId) -> Option<Relay> {
         let text = self.document(Space::Elsewhere, &key(Some(domain)))?;
         serde_json::from_str(&text).ok().filter(|relay: &Relay| !relay.host.is_empty())
+    }
+
+    /// The address by which the other server of the domain still gets a user's mail. `None`: it is delivered here.
+    pub fn not_switched(&self, user: AccountId) -> Option<String> {
+        self.document(Space::NotSwitched, user.0.as_bytes())?;
+        let is_shared = |address: &String| {
+            let domain = address.rsplit_once('@').and_then(|(_, host)| self.domain_named(host));
+            domain.is_some_and(|domain| self.elsewhere(domain.id).is_some())
+        };
+        self.addresses_of(user).into_iter().find(is_shared)
     }
 
     /// The relay host for mail of this envelope sender.
