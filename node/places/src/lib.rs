@@ -11,6 +11,10 @@ pub mod http;
 mod location;
 mod names;
 pub mod net;
+mod nfs;
+mod pool;
+mod s3;
+mod smb;
 
 pub use async_trait::async_trait;
 use bytes::Bytes;

@@ -2,10 +2,17 @@
 
 use std::{fmt, path::Path, sync::Arc};
 
+use rusty_s3::{Bucket, Credentials, UrlStyle};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Fault, Place, Result, folder, guarded::Guarded, names, net};
+use crate::{
+    Fault, Place, Result, folder, guarded::Guarded, names, net, nfs::Nfs, pool::Pool, s3::S3,
+    smb::Smb,
+};
+
+/// User and group of NFS, unless others are named.
+const NOBODY: u32 = 65534;
 
 /// Where a place is. Holds no secret: the password of a share or the secret key of S3 is kept apart.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -104,12 +111,48 @@ impl Location {
     pub fn open(&self, secret: &str) -> Result<Arc<dyn Place>> {
         self.check()?;
         let name = self.to_string();
-        let _ = secret;
+        let root = |path: &str| path.trim_matches('/').to_owned();
         Ok(match self {
             Self::Folder { path, mount } => {
                 Arc::new(Guarded { place: folder::Folder::new(path, mount.as_deref()), name })
             }
-            _ => return Err(Fault::Invalid.of("This kind of place is not known")),
+            Self::Smb { host, port, share, path, user } => {
+                let place = Smb {
+                    host: host.clone(),
+                    port: port.unwrap_or(445),
+                    share: share.clone(),
+                    root: root(&path.replace('\\', "/")),
+                    user: user.clone(),
+                    password: secret.to_owned().into(),
+                    pool: Pool::new(),
+                };
+                Arc::new(Guarded { place, name })
+            }
+            Self::Nfs { host, export, path, uid, gid, port, mount_port } => {
+                let place = Nfs {
+                    host: host.clone(),
+                    export: export.clone(),
+                    root: root(path),
+                    uid: uid.unwrap_or(NOBODY),
+                    gid: gid.unwrap_or(NOBODY),
+                    port: *port,
+                    mount_port: *mount_port,
+                    pool: Pool::new(),
+                };
+                Arc::new(Guarded { place, name })
+            }
+            Self::S3 { endpoint, region, bucket, path, access_key, host_style, fingerprint } => {
+                let style = if *host_style { UrlStyle::VirtualHost } else { UrlStyle::Path };
+                let region = if region.is_empty() { "us-east-1" } else { region };
+                let bucket = endpoint.parse().ok().and_then(|url| {
+                    Bucket::new(url, style, bucket.clone(), region.to_owned()).ok()
+                });
+                let bucket =
+                    bucket.ok_or(Fault::Invalid.of("The bucket cannot be asked at this URL"))?;
+                let key = Credentials::new(access_key.as_str(), secret);
+                let place = S3::new(bucket, key, root(path), fingerprint.as_deref())?;
+                Arc::new(Guarded { place, name })
+            }
         })
     }
 

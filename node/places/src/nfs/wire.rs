@@ -1,0 +1,93 @@
+//! The connections under NFS: reserved ports, and whole records of RPC.
+
+use std::{
+    io,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    ops::Range,
+};
+
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::{TcpSocket, TcpStream},
+    time::timeout,
+};
+
+use crate::{Fault, Result, net};
+
+/// Most servers take calls only from ports below 1024. These are clear of the ports of mail.
+const RESERVED: Range<u16> = 665..988;
+/// Largest answer: what is asked for at once, and its head.
+const MAX_RECORD: usize = 2 << 20;
+/// Marks the last fragment of a record (RFC 5531 §11).
+const LAST: u32 = 1 << 31;
+
+/// Hands the library each answer as one fragment of bounded size, and the end of the connection as an error. By itself it
+/// knows no fragments, and reads on for ever at the end.
+pub(super) struct Wire {
+    stream: TcpStream,
+    record: io::Cursor<Vec<u8>>,
+}
+
+impl Wire {
+    /// From a reserved port if this process may have one.
+    pub(super) async fn connect(host: &str, port: u16) -> Result<Self> {
+        let plain = net::connect(host, port).await?;
+        let away = |error: io::Error| Fault::Away.of(format!("{host}, port {port}: {error}"));
+        let reserved = timeout(net::CONNECTING, from_reserved(plain.peer_addr().map_err(away)?));
+        let stream = reserved.await.ok().flatten().unwrap_or(plain);
+        Ok(Self { stream, record: io::Cursor::default() })
+    }
+
+    async fn next_record(&mut self) -> io::Result<Vec<u8>> {
+        let mut record = vec![0; 4];
+        loop {
+            let head = self.stream.read_u32().await?;
+            let (from, length) = (record.len(), (head & !LAST) as usize);
+            if from + length > MAX_RECORD {
+                return Err(io::Error::other("the answer is none of NFS"));
+            }
+            record.resize(from + length, 0);
+            self.stream.read_exact(&mut record[from..]).await?;
+            if head & LAST != 0 {
+                let head = (record.len() as u32 - 4) | LAST;
+                record[..4].copy_from_slice(&head.to_be_bytes());
+                return Ok(record);
+            }
+        }
+    }
+}
+
+async fn from_reserved(to: SocketAddr) -> Option<TcpStream> {
+    let first = rand::random_range(RESERVED);
+    for port in (first..RESERVED.end).chain(RESERVED.start..first) {
+        let (socket, any) = match to {
+            SocketAddr::V4(_) => (TcpSocket::new_v4().ok()?, IpAddr::from(Ipv4Addr::UNSPECIFIED)),
+            SocketAddr::V6(_) => (TcpSocket::new_v6().ok()?, IpAddr::from(Ipv6Addr::UNSPECIFIED)),
+        };
+        socket.set_nodelay(true).ok()?;
+        let connected = match socket.bind(SocketAddr::new(any, port)) {
+            Ok(()) => socket.connect(to).await,
+            Err(error) => Err(error),
+        };
+        match connected.map_err(|error| error.kind()) {
+            Err(io::ErrorKind::AddrInUse | io::ErrorKind::AddrNotAvailable) => {}
+            other => return other.ok(),
+        }
+    }
+    None
+}
+
+impl nfs3_client::io::AsyncRead for Wire {
+    async fn async_read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
+        if self.record.position() == self.record.get_ref().len() as u64 {
+            self.record = io::Cursor::new(self.next_record().await?);
+        }
+        io::Read::read(&mut self.record, buf)
+    }
+}
+
+impl nfs3_client::io::AsyncWrite for Wire {
+    async fn async_write(&mut self, buf: &[u8]) -> io::Result<usize> {
+        self.stream.write_all(buf).await.map(|()| buf.len())
+    }
+}

@@ -1,0 +1,179 @@
+//! A share of SMB 2 or 3.
+
+use std::time::UNIX_EPOCH;
+
+use bytes::Bytes;
+use smb2::{ClientConfig, ErrorKind, RenameOptions, SmbClient, Tree};
+use zeroize::Zeroizing;
+
+use crate::{Entry, Error, Fault, Kind, Place, Result, async_trait, names, net, pool::Pool};
+
+/// Statuses (MS-ERREF §2.3.1) that the library has no kind for.
+const QUOTA_EXCEEDED: u32 = 0xC000_0044;
+const DISK_QUOTA_EXCEEDED: u32 = 0xC000_0802;
+const WRITE_PROTECTED: u32 = 0xC000_00A2;
+
+pub(crate) struct Smb {
+    pub(crate) host: String,
+    pub(crate) port: u16,
+    pub(crate) share: String,
+    pub(crate) root: String,
+    pub(crate) user: String,
+    pub(crate) password: Zeroizing<String>,
+    pub(crate) pool: Pool<Line>,
+}
+
+pub(crate) struct Line {
+    client: SmbClient,
+    tree: Tree,
+}
+
+fn judge(subject: &str, error: &smb2::Error) -> Error {
+    let fault = match (error.kind(), error.status().map(|status| status.0)) {
+        (ErrorKind::DiskFull, _) | (_, Some(QUOTA_EXCEEDED | DISK_QUOTA_EXCEEDED)) => Fault::Full,
+        (ErrorKind::NotFound | ErrorKind::NotADirectory, _) => Fault::NotFound,
+        (ErrorKind::AuthRequired | ErrorKind::AccessDenied | ErrorKind::GuestSessionRefused, _)
+        | (_, Some(WRITE_PROTECTED)) => Fault::Refused,
+        (ErrorKind::InvalidName | ErrorKind::IsADirectory, _) => Fault::Invalid,
+        (ErrorKind::DfsReferral, _) => {
+            return Fault::Invalid.of("it is a link of DFS: name the server that has the files");
+        }
+        (ErrorKind::ConnectionLost | ErrorKind::TimedOut | ErrorKind::Io, _)
+        | (ErrorKind::SessionExpired, _) => Fault::Away,
+        _ if error.is_retryable() => Fault::Away,
+        _ => Fault::Failed,
+    };
+    fault.of(format!("{}: {error}", names::shown(subject)))
+}
+
+impl Smb {
+    async fn line(&self) -> Result<Line> {
+        if let Some(line) = self.pool.take() {
+            return Ok(line);
+        }
+        let (domain, user) = self.user.split_once('\\').unwrap_or(("", &self.user));
+        let host = self.host.trim_matches(['[', ']']);
+        let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
+        let config = ClientConfig {
+            addr: format!("{host}:{}", self.port),
+            timeout: net::CONNECTING,
+            username: user.to_owned(),
+            password: self.password.to_string(),
+            domain: domain.to_owned(),
+            compression: false,
+            // the password goes to the server that was named, and to no other
+            dfs_enabled: false,
+            ..ClientConfig::default()
+        };
+        let mut client = SmbClient::connect(config).await.map_err(|e| judge("signing on", &e))?;
+        let tree = client.connect_share(&self.share).await.map_err(|error| match error.kind() {
+            // not "not found": that would be said of the file
+            ErrorKind::NotFound => Fault::Away.of("the server has no such share"),
+            _ => judge("the share", &error),
+        })?;
+        Ok(Line { client, tree })
+    }
+
+    fn path(&self, path: &str) -> String {
+        names::join(&self.root, path)
+    }
+}
+
+impl Line {
+    async fn read(&mut self, path: &str, offset: u64, length: u64) -> smb2::Result<Vec<u8>> {
+        let file = self.client.open_file_reader(&self.tree, path).await?;
+        let content = file.read_at(offset, length).await;
+        file.close().await?;
+        content
+    }
+
+    async fn make_folders(&mut self, folder: &str) -> smb2::Result<()> {
+        let mut at = String::new();
+        for name in folder.split('/') {
+            at = names::join(&at, name);
+            // looked at first: above the place, the user may have no right to make anything
+            if self.client.stat(&mut self.tree, &at).await.is_err()
+                && let Err(error) = self.client.create_directory(&self.tree, &at).await
+                && error.kind() != ErrorKind::AlreadyExists
+            {
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+
+    async fn put(&mut self, path: &str, content: &[u8]) -> smb2::Result<()> {
+        let folder = names::split(path).0;
+        let temporary = names::join(folder, &names::temporary());
+        let mut file = match self.client.create_file_writer_exclusive(&self.tree, &temporary).await
+        {
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                self.make_folders(folder).await?;
+                self.client.create_file_writer_exclusive(&self.tree, &temporary).await?
+            }
+            file => file?,
+        };
+        let mut written = file.write_chunk(content).await;
+        if written.is_ok() {
+            written = file.flush_checkpoint().await.map(drop);
+        }
+        // closed in any case, or it could not be removed
+        let closed = if written.is_ok() { file.finish().await } else { file.abort().await };
+        let mut done = written.and(closed).map(drop);
+        if done.is_ok() {
+            let replace = RenameOptions::new().replace_if_exists(true);
+            done = self.client.rename_with(&self.tree, &temporary, path, replace).await;
+        }
+        if done.is_err() {
+            let _ = self.client.delete_file(&self.tree, &temporary).await;
+            return done;
+        }
+        // SMB cannot flush a folder; flushing the file under its new name takes the journal along
+        let (file, _) = self.tree.open_file_readwrite(self.client.connection_mut(), path).await?;
+        let flushed = self.client.flush_file(&self.tree, file).await;
+        flushed.and(self.tree.close_handle(self.client.connection_mut(), file).await)
+    }
+}
+
+fn entry(found: smb2::DirectoryEntry) -> Entry {
+    let (kind, size) = match (found.is_link(), found.is_directory) {
+        (true, _) => (Kind::Other, 0),
+        (_, true) => (Kind::Folder, 0),
+        _ => (Kind::File, found.size),
+    };
+    let since = found.modified.to_system_time().and_then(|at| at.duration_since(UNIX_EPOCH).ok());
+    Entry { name: found.name, kind, size, modified: since.map(|since| since.as_secs() as i64) }
+}
+
+#[async_trait]
+impl Place for Smb {
+    async fn list(&self, folder: &str) -> Result<Vec<Entry>> {
+        let mut line = self.line().await?;
+        let done = match line.client.list_directory(&mut line.tree, &self.path(folder)).await {
+            Ok(found) => Ok(found.into_iter().map(entry).collect()),
+            Err(error) if folder.is_empty() && error.kind() == ErrorKind::NotFound => {
+                Ok(Vec::new())
+            }
+            Err(error) => Err(judge(&format!("{folder}/"), &error)),
+        };
+        self.pool.after(line, done)
+    }
+
+    async fn read_range(&self, path: &str, offset: u64, length: u64) -> Result<Bytes> {
+        let mut line = self.line().await?;
+        let done = line.read(&self.path(path), offset, length).await;
+        self.pool.after(line, done.map(Bytes::from).map_err(|error| judge(path, &error)))
+    }
+
+    async fn put(&self, path: &str, content: Bytes) -> Result<()> {
+        let mut line = self.line().await?;
+        let done = line.put(&self.path(path), &content).await;
+        self.pool.after(line, done.map_err(|error| judge(path, &error)))
+    }
+
+    async fn remove(&self, path: &str) -> Result<()> {
+        let mut line = self.line().await?;
+        let done = line.client.delete_file(&line.tree, &self.path(path)).await;
+        self.pool.after(line, done.map_err(|error| judge(path, &error)))
+    }
+}
