@@ -206,6 +206,18 @@ impl Locate for Places {
     fn level(&self) -> u32 {
         self.0.level()
     }
+
+    fn archives(&self) -> bool {
+        posthouse_archive::archives(&self.0)
+    }
+
+    fn entry(&self, arriving: &posthouse_store::Arriving<'_>) -> Option<posthouse_store::Entry> {
+        posthouse_archive::entry(&self.0, arriving)
+    }
+
+    fn is_lost(&self, store: GroupId) -> bool {
+        self.0.stores().iter().any(|info| info.id.0 == store.0 && info.replicas.is_empty())
+    }
 }
 
 /// Opens a node during set-up, when its host name is known; the second call gets what the first opened.

@@ -2,6 +2,7 @@
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Change, Directory, Space};
+use posthouse_store::Entry;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -31,7 +32,16 @@ impl Hold {
             && self.before.is_none_or(|before| at.0 < before)
     }
 
-    pub(crate) fn is_for_everybody(&self) -> bool {
+    /// Whether an archived message must stay.
+    pub(crate) fn covers(&self, at: Timestamp, entry: &Entry) -> bool {
+        let is_meant = |(address, account): (&str, Option<Uuid>)| {
+            (account.is_some() && account == self.account)
+                || self.address.as_ref().is_some_and(|own| *own == address.to_lowercase())
+        };
+        self.spans(at) && (self.is_for_everybody() || entry.people().any(is_meant))
+    }
+
+    fn is_for_everybody(&self) -> bool {
         self.account.is_none() && self.address.is_none()
     }
 
@@ -51,6 +61,11 @@ pub fn holds(directory: &Directory) -> Vec<(Uuid, Hold)> {
         (id, serde_json::from_str(&text).unwrap_or_else(|_| unread()))
     })
     .collect()
+}
+
+/// Whether any hold is on the mailbox of an account.
+pub fn is_held(directory: &Directory, account: AccountId) -> bool {
+    Held::of(directory, account).any()
 }
 
 /// The holds on one mailbox.

@@ -6,6 +6,7 @@
 
 mod absent;
 mod api;
+mod archive;
 mod arrange;
 mod bodylog;
 mod command;
@@ -40,6 +41,7 @@ mod words;
 mod tests;
 
 pub use api::*;
+pub use archive::*;
 pub use arrange::*;
 pub use command::proposed_at;
 pub use emails::*;

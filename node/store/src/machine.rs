@@ -1,6 +1,7 @@
 //! The state machine of a store: commands in, rows and answers out.
 
 mod answers;
+mod archive;
 mod bodies;
 mod deliveries;
 mod emails;
@@ -257,6 +258,8 @@ impl Step<'_> {
             ChangeObjects { mailbox, change } => self.change_objects(mailbox, change, &bodies),
             ChangeEmails { mailbox, change } => self.change_emails(mailbox, change, &bodies),
             Moving(step) => self.move_step(step, &bodies),
+            Archived { request, filings } => self.run_archived(*request, filings, bodies),
+            ChangeArchive(change) => self.change_archive(change, &bodies),
             Folders { .. }
             | Folder { .. }
             | Uids { .. }
@@ -269,6 +272,7 @@ impl Step<'_> {
             | Spool { .. }
             | SpoolBody { .. }
             | Submissions(_)
+            | Archive(_)
             | Request::Export(_)
             | Marks { .. }
             | Sort { .. }
@@ -285,6 +289,9 @@ impl Step<'_> {
     /// A mailbox that may be changed.
     fn mailbox(&self, id: MailboxId) -> Result<MailboxRow, Stop> {
         match MailboxRow::load(self.db, id)? {
+            Some(_) if id.is_archive() && !self.is_copying => {
+                Err(Refusal::NoSuchMailbox(id).into())
+            }
             Some(mailbox) if mailbox.frozen => Err(Refusal::Moving(id).into()),
             Some(mailbox) => Ok(mailbox),
             None => Err(moving::absent(self.db, id)?.into()),

@@ -1,5 +1,6 @@
 //! Reading requests, each on one state of the database.
 
+pub(crate) mod archive;
 mod cache;
 pub(crate) mod emails;
 pub(crate) mod fold;

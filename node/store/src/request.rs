@@ -458,6 +458,19 @@ pub enum Request {
     Submissions(crate::WhichSubmissions),
     /// Hands one in, lets it go or calls it back → [`Response::Submissions`].
     ChangeSubmission(crate::SubmissionChange),
+
+    // --- level 12, in a named store: not asked for while [`crate::Stores::level`] is below [`crate::ARCHIVE_LEVEL`] ---
+    /// A request whose messages go into the archive in the same step, unless it is refused. [`crate::Stores`] makes it.
+    Archived {
+        /// What accepts them.
+        request: Box<Request>,
+        /// Which of them.
+        filings: Vec<crate::Filing>,
+    },
+    /// Asks about the archive → [`Response::Archive`]. Reads.
+    Archive(crate::ArchiveQuestion),
+    /// Erases from it, or moves a volume of it.
+    ChangeArchive(crate::ArchiveChange),
 }
 
 /// What [`Request::ChangeFolder`] does.
@@ -529,6 +542,7 @@ impl Request {
             Self::DeliverTo { local, .. } => {
                 local.iter().map(|placed| placed.recipient.mailbox).collect()
             }
+            Self::Archived { request, .. } => request.mailboxes(),
             Self::HandOver { mailbox, to, .. } => vec![*mailbox, *to],
             Self::Spool { .. }
             | Self::SpoolBody { .. }
@@ -538,6 +552,8 @@ impl Request {
             // they are for a named store
             | Self::Sweep
             | Self::Submissions(_)
+            | Self::Archive(_)
+            | Self::ChangeArchive(_)
             | Self::ChangeSubmission(_)
             | Self::Moving(_)
             | Self::Export(_) => Vec::new(),

@@ -156,6 +156,8 @@ pub enum Response {
     Emails(Box<AsOf<EmailAnswer>>),
     /// Level 11. Messages that users have handed in.
     Submissions(Vec<crate::Submission>),
+    /// Level 12. About the archive.
+    Archive(crate::ArchiveAnswer),
 }
 
 /// Why a request was not done.

@@ -350,6 +350,8 @@ impl Store {
                 | Request::DeliverTo { .. }
                 | Request::SpoolUpdate { .. }
                 | Request::ChangeSubmission(_)
+                | Request::Archived { .. }
+                | Request::ChangeArchive(_)
                 | Request::ChangeObjects { .. }
                 | Request::ChangeEmails {
                     change: EmailChange::Create { .. } | EmailChange::Upload(_),
@@ -410,6 +412,7 @@ impl Request {
                 | Self::Spool { .. }
                 | Self::SpoolBody { .. }
                 | Self::Submissions(_)
+                | Self::Archive(_)
                 | Self::Export(_)
                 | Self::Marks { .. }
                 | Self::Sort { .. }

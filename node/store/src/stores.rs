@@ -19,8 +19,9 @@ use posthouse_cluster::{
 use tokio::sync::broadcast;
 
 use crate::{
-    Call, Event, FolderChange, MailboxId, Parts, Refusal, ReplicaState, Request, RequestId,
-    Response, Sorted, Store, StoreError,
+    Call, Event, FolderChange, MailboxId, Parts, Provenance, Refusal, ReplicaState, Request,
+    RequestId, Response, Sorted, Store, StoreError,
+    archive::Intake,
     peer::{Parcels, Peers, StoreAnswer},
     store::{EVENTS, Neighbours},
 };
@@ -41,6 +42,7 @@ const STATE_PATIENCE: Duration = Duration::from_secs(3);
 pub struct Stores {
     inner: Arc<Inner>,
     patience: Duration,
+    intake: Intake,
 }
 
 struct Inner {
@@ -83,7 +85,7 @@ impl Stores {
         });
         serve::start(&inner, &*network);
         feed::start(&inner);
-        Self { inner, patience: PATIENCE }
+        Self { inner, patience: PATIENCE, intake: Intake::Own }
     }
 
     /// This store alone, for tests and for a cluster of one.
@@ -96,7 +98,24 @@ impl Stores {
 
     /// The same stores for somebody who waits no longer than this for one that does not answer.
     pub fn patient(&self, patience: Duration) -> Self {
-        Self { inner: self.inner.clone(), patience }
+        Self { patience, ..self.clone() }
+    }
+
+    /// The same stores for whoever accepts a message, and knows more of it than requests say: the archive keeps that.
+    pub fn accepting(&self, provenance: impl FnOnce() -> Provenance) -> Self {
+        match self.inner.locate.archives() {
+            true => Self { intake: Intake::From(Arc::new(provenance())), ..self.clone() },
+            false => self.clone(),
+        }
+    }
+
+    /// The same stores for messages that were accepted before: they are not archived again.
+    pub fn passing_on(&self) -> Self {
+        Self { intake: Intake::PassedOn, ..self.clone() }
+    }
+
+    pub(crate) fn is_lost(&self, store: GroupId) -> bool {
+        self.inner.locate.is_lost(store)
     }
 
     /// From now on this node has a replica of the store.

@@ -215,7 +215,7 @@ impl SenderContext {
         (message, invitation): (&Message, Planned<'_>),
     ) -> Refused {
         let mut refused = Refused::new();
-        let stores = self.stores.patient(PATIENCE);
+        let stores = self.stores.patient(PATIENCE).passing_on();
         let placing = Placing::of(&message.0);
         let mut places: HashMap<MailboxId, Vec<Placed>> = HashMap::new();
         if let Some(history) = &self.history {
@@ -348,7 +348,7 @@ impl SenderContext {
             relay: route.relay.clone(),
             message: message.clone(),
         };
-        match self.stores.request_in(store, request).await {
+        match self.stores.passing_on().request_in(store, request).await {
             Ok(Response::Accepted { .. }) => Outcome::Delivered(None),
             Ok(other) => {
                 tracing::error!(target: "error", ?other, "the store refused a message");

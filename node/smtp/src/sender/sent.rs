@@ -35,7 +35,7 @@ impl SenderContext {
             message: message.clone(),
         };
         let store = self.stores.store_of(mailbox);
-        match self.stores.patient(PATIENCE).request_in(store, request).await {
+        match self.stores.patient(PATIENCE).passing_on().request_in(store, request).await {
             Ok(Response::Refused(Refusal::OverQuota(_))) => {
                 Outcome::Deferred(Failure::own("4.2.2", "the mailbox is full"))
             }

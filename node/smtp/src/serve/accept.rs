@@ -12,7 +12,7 @@ use posthouse_filter::{reports, results, rules::has_rules, verdict::Verdict};
 use posthouse_message::{Field, Header, decode_words};
 use posthouse_store::{
     DeliveryId, Envelope, LocalRecipient, MailboxId, Message, Placed, Refusal, RelayRecipient,
-    Request, Response, StoreError,
+    Request, Response, StoreError, Stores,
 };
 
 use super::{
@@ -20,6 +20,7 @@ use super::{
     connection::Peer,
     noting,
     placing::Placing,
+    provenance::provenance,
     recipient::{create_mailboxes, is_room, parse_remote, unavailable},
     submit::Handed,
 };
@@ -197,18 +198,21 @@ impl Context {
         let unfiled = author.as_deref().filter(|author| Some(MailboxId(author.id.0)) != filed_in);
         plan.relay.extend(unfiled.and_then(|author| self.sent_copy(author)));
         let deed = user.and_then(|user| self.deed(user, author.as_deref(), &transaction.message));
+        let stores = self.stores.accepting(|| provenance(Some(peer), user, &transaction));
         let (reply, word) = match (prepared, handed.as_deref_mut()) {
             (Ok(message), Some(handed)) => match self.all_spooled(plan) {
                 Ok(recipients) => {
                     let parcel = (envelope(&transaction, &message), recipients);
-                    let reply = self.hold(handed, (delivery, deed.clone()), parcel, message).await;
+                    let reply = self
+                        .hold((&stores, handed), (delivery, deed.clone()), parcel, message)
+                        .await;
                     (reply, handed.word().filter(|_| !reply.is_error()))
                 }
                 Err(reply) => (reply, None),
             },
             (Ok(message), None) if plan.len() == 0 => (self.read_report(message).await, None),
             (Ok(message), None) => {
-                (self.deliver(&transaction, plan, delivery, message).await, None)
+                (self.deliver(&stores, &transaction, plan, delivery, message).await, None)
             }
             (Err(Refused { reply, word }), _) => (reply, word),
         };
@@ -450,11 +454,13 @@ impl Context {
     pub(super) async fn deliver_own(&self, transaction: &Transaction) -> Reply {
         let delivery = DeliveryId(self.env.random.u128());
         let message = transaction.message.clone();
-        self.deliver(transaction, Plan::of(transaction), delivery, message).await
+        let stores = self.stores.accepting(|| provenance(None, None, transaction));
+        self.deliver(&stores, transaction, Plan::of(transaction), delivery, message).await
     }
 
     async fn deliver(
         &self,
+        stores: &Stores,
         transaction: &Transaction,
         mut plan: Plan,
         delivery: DeliveryId,
@@ -479,7 +485,7 @@ impl Context {
             posthouse_message::has_calendar(&message) || posthouse_message::has_winmail(&message);
         let message = Message(Bytes::from(message));
         let placing = Placing::of(&message.0);
-        let stores = self.stores.patient(PATIENCE);
+        let stores = stores.patient(PATIENCE);
         let mut excluded = BTreeSet::new();
         let mut reply = Reply::StoreUnavailable;
         for _ in 0..MAX_ROUNDS {
@@ -555,8 +561,13 @@ impl Context {
         let targets: BTreeSet<GroupId> =
             plan.local.keys().map(|mailbox| self.stores.store_of(*mailbox)).collect();
         let one = targets.first().copied().filter(|_| targets.len() == 1);
-        let led = self.stores.led_here();
-        let all = self.stores.all();
+        let (mut led, mut all) = (self.stores.led_here(), self.stores.all());
+        // one that is out of use may be forgotten at any moment, and its archive with it
+        for retired in self.directory.stores().into_iter().filter(|store| store.retired) {
+            let stays = |store: &GroupId| store.0 != retired.id.0 || targets.contains(store);
+            led.retain(stays);
+            all.retain(stays);
+        }
         let answers = |store: &GroupId| self.stores.answers(*store);
         let in_order = one
             .filter(answers)

@@ -14,6 +14,7 @@ mod notice;
 mod noting;
 mod outside;
 mod placing;
+mod provenance;
 mod recipient;
 mod records;
 mod rehearsal;

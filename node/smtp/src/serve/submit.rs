@@ -8,7 +8,7 @@ use posthouse_filter::rules::sending::is_locked;
 use posthouse_message::Header;
 use posthouse_store::{
     Deed, DeliveryId, Envelope, EnvelopeAddress, Holding, Letter, MailboxId, Message, PostOffice,
-    Refusal, RelayRecipient, Request, Response, Submission, SubmissionChange, Unsent,
+    Refusal, RelayRecipient, Request, Response, Stores, Submission, SubmissionChange, Unsent,
 };
 
 use super::{Context, connection::Peer, mail_limits::Sender, recipient::unavailable};
@@ -153,7 +153,7 @@ impl Context {
     /// Gives it to the store of its owner, with everybody as a recipient of the spool.
     pub(super) async fn hold(
         &self,
-        handed: &mut Handed,
+        (stores, handed): (&Stores, &mut Handed),
         (id, deed): (DeliveryId, Option<(MailboxId, Deed)>),
         (envelope, recipients): (Envelope, Vec<RelayRecipient>),
         message: Vec<u8>,
@@ -162,7 +162,7 @@ impl Context {
         let deed = deed.and_then(|deed| serde_json::to_string(&deed).ok()).unwrap_or_default();
         let store = self.stores.store_of(holding.owner);
         let change = SubmissionChange::Add { id, holding, deed, envelope, recipients, message };
-        match self.stores.request_in(store, Request::ChangeSubmission(change)).await {
+        match stores.request_in(store, Request::ChangeSubmission(change)).await {
             Ok(Response::Submissions(mut taken)) => {
                 handed.taken = taken.pop();
                 Reply::Accepted

@@ -27,7 +27,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
 
 impl Cluster {
     /// What the clocks of the nodes that answer say together.
-    fn common_time(&self) -> Timestamp {
+    pub(super) fn common_time(&self) -> Timestamp {
         let nodes = self.parts.directory.nodes().into_iter().filter(|node| node.is_member());
         let said = nodes.filter_map(|node| self.heard(node.id)).map(|status| status.now);
         middle(said.collect(), self.parts.env.clock.now())

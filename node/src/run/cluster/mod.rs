@@ -1,6 +1,7 @@
 //! This node as one of a cluster: the real parts follow what the directory says, the leader of the domain
 //! group says what it should be, and administrators see and steer it.
 
+mod archive;
 mod authority;
 mod channel;
 mod control;
@@ -162,6 +163,7 @@ impl Cluster {
         spawn("cluster-reconcile", Box::pin(reconcile::run(self.clone())));
         spawn("cluster-moves", Box::pin(moves::run(self.clone())));
         spawn("cluster-successions", Box::pin(successions::run(self.clone())));
+        spawn("cluster-archive", Box::pin(archive::run(self.clone())));
         spawn("cluster-recovery", Box::pin(recovery::run(self.clone())));
     }
 

@@ -215,7 +215,8 @@ impl Step<'_> {
                 .optional()?
                 .ok_or(Refusal::NotFound)?;
         if status == UndoStatus::Final {
-            let (envelope, recipients): Parcel = postcard::from_bytes(&parcel)?;
+            let ((envelope, recipients), behind): (Parcel, _) = postcard::take_from_bytes(&parcel)?;
+            self.file_released(behind, body)?;
             self.enqueue(Some(held.id), &envelope, recipients, body)?;
         } else {
             self.drop_reference(body)?;

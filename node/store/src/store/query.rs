@@ -112,6 +112,7 @@ pub(crate) fn from_index(
         Request::ObjectChanges { mailbox, folder, since, limit } => {
             read::object_changes(db, (mailbox, folder), since, limit)
         }
+        Request::Archive(question) => read::archive::answer(db, question),
         Request::Export(what) => export(db, what),
         _ => Err(Refusal::Limit("not a reading request".into()).into()),
     }

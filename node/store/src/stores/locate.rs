@@ -14,6 +14,18 @@ pub trait Locate: Send + Sync + 'static {
     fn stores(&self) -> Vec<GroupId>;
     /// The agreed level of the cluster: what is newer is not proposed.
     fn level(&self) -> u32;
+    /// Whether any mail is archived.
+    fn archives(&self) -> bool {
+        false
+    }
+    /// The envelope of a message as the archive keeps it; `None` if its rules do not want the message.
+    fn entry(&self, _: &crate::Arriving<'_>) -> Option<crate::Entry> {
+        None
+    }
+    /// Whether a store has no replica left.
+    fn is_lost(&self, _: GroupId) -> bool {
+        false
+    }
 }
 
 /// One store that has everything.

@@ -6,7 +6,9 @@ use futures_util::future::{Either, select};
 use posthouse_cluster::{GroupId, NodeId, network::LinkError};
 
 use super::Stores;
-use crate::{Call, Response, Store, StoreError, peer::StoreAnswer, store::Miss};
+use crate::{
+    ARCHIVE_LEVEL, Call, Request, Response, Store, StoreError, peer::StoreAnswer, store::Miss,
+};
 
 /// Pauses between rounds over all replicas, in milliseconds; the last one repeats. A leadership that is handed over has a
 /// new holder within the first ones; where there is a replica, it says so before.
@@ -48,7 +50,11 @@ enum Attempt {
 impl Stores {
     /// [`Stores::call`] in a named store.
     pub async fn call_in(&self, store: GroupId, call: Call) -> Result<Response, StoreError> {
-        let call = self.at_level(call);
+        let filings = self.intake.filings(&call, &*self.inner.locate);
+        let mut call = self.at_level(call);
+        if !filings.is_empty() && self.level() >= ARCHIVE_LEVEL {
+            call.request = Request::Archived { request: Box::new(call.request), filings };
+        }
         let mut journey = Journey::new(store);
         // the usual case, without a look at anything else
         if let Some(local) = self.store(store)

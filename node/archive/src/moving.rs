@@ -1,0 +1,71 @@
+//! Volumes of a store that is out of use go to another one. A store is not forgotten while it has any: they count as its mailboxes.
+//!
+//! It may stop anywhere: what is left to do is what the other store lacks.
+
+use std::mem;
+
+use posthouse_cluster::GroupId;
+use posthouse_store::{ArchiveChange, Message, Volume};
+
+use crate::{Archive, Result, rows::between};
+
+/// Records and bytes in one request; a larger message goes alone.
+const PORTION: u32 = 200;
+const BYTES: usize = 4 << 20;
+
+impl Archive {
+    /// Empties the stores that are out of use and have no users left. For one node at a time.
+    pub async fn leave_retired_stores(&self) -> Result<()> {
+        let mut stores = self.directory.stores();
+        stores.retain(|store| !store.replicas.is_empty());
+        let Some(to) = stores.iter().find(|store| !store.retired) else { return Ok(()) };
+        for from in stores.iter().filter(|one| one.retired && self.directory.mailboxes(one.id) == 0)
+        {
+            self.empty(GroupId(from.id.0), GroupId(to.id.0)).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn empty(&self, from: GroupId, to: GroupId) -> Result<()> {
+        let mut all = self.stores.copies_of_volumes().await?;
+        if let Some(open) = all.iter().find(|volume| volume.store == from && volume.is_open) {
+            self.change(open, ArchiveChange::Close).await?;
+            all = self.stores.copies_of_volumes().await?;
+        }
+        for volume in all.iter().filter(|volume| volume.store == from && !volume.is_open) {
+            let begun = all.iter().find(|other| other.id == volume.id && other.store != from);
+            let target = begun.copied().unwrap_or(Volume { store: to, last: 0, ..*volume });
+            self.carry(*volume, target).await?;
+            self.change(volume, ArchiveChange::Leave { volume: volume.id, last: volume.last })
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Copies what the target lacks, as it is: what was changed shows there as it did here.
+    pub(crate) async fn carry(&self, volume: Volume, target: Volume) -> Result<()> {
+        let clock = &self.env.clock;
+        let mut left = self.rows(volume, between(target.last + 1, volume.last));
+        while let Some(some) = left.next(PORTION).await? {
+            let (started, mut some) = (clock.monotonic(), some.into_iter().peekable());
+            let (mut rows, mut bodies) = (Vec::new(), Vec::new());
+            while let Some(row) = some.next() {
+                rows.push((row.stored.number, row.stored.at, row.stored.message.is_some()));
+                bodies.push(Message(row.bytes));
+                if let Some(body) = row.stored.message {
+                    bodies.push(Message(self.body(&volume, body).await?));
+                }
+                let bytes: usize = bodies.iter().map(|body| body.0.len()).sum();
+                if bytes >= BYTES || some.peek().is_none() {
+                    let (rows, bodies) = (mem::take(&mut rows), mem::take(&mut bodies));
+                    let (volume, modseq) = (volume.id, volume.modseq);
+                    self.change(&target, ArchiveChange::Take { volume, modseq, rows, bodies })
+                        .await?;
+                }
+            }
+            // people at work get as much time
+            clock.sleep(clock.monotonic().saturating_sub(started)).await;
+        }
+        Ok(())
+    }
+}

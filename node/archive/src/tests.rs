@@ -1,0 +1,1 @@
+//! The archive over real stores and a real directory.

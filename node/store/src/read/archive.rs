@@ -1,0 +1,156 @@
+//! Reading the archive.
+
+use bytes::Bytes;
+use posthouse_cluster::{GroupId, Timestamp};
+use rusqlite::{Connection, OptionalExtension, params};
+use uuid::Uuid;
+
+use crate::{
+    ArchiveAnswer, ArchiveQuestion, ArchiveRow, BodyHash, MailboxId, Month, Record, Refusal,
+    Request, Response, Sought, Uid, UidSet, Volume,
+    archive::{MESSAGES, RECORDS},
+    outcome::{Outcome, Stop},
+    rows::{FolderRow, MailboxRow, cached, signed, unsigned},
+};
+
+/// The counter that has the row of the volume into which new mail goes.
+pub(crate) const OPEN: &str = "open-volume";
+/// Bytes of records that one request looks at: others wait for the same threads.
+const LOOKED_AT: usize = 2 << 20;
+
+/// A volume.
+pub(crate) struct VolumeRow {
+    pub mailbox: MailboxRow,
+    pub messages: FolderRow,
+    pub records: FolderRow,
+}
+
+impl VolumeRow {
+    pub(crate) fn load(db: &Connection, id: MailboxId) -> rusqlite::Result<Option<Self>> {
+        let Some(mailbox) = MailboxRow::load(db, id)?.filter(|_| id.is_archive()) else {
+            return Ok(None);
+        };
+        let messages = FolderRow::by_name(db, &mailbox, MESSAGES)?;
+        let both = messages.zip(FolderRow::by_name(db, &mailbox, RECORDS)?);
+        Ok(both.map(|(messages, records)| Self { mailbox, messages, records }))
+    }
+
+    pub(crate) fn save(&self, db: &Connection) -> rusqlite::Result<()> {
+        self.messages.save(db)?;
+        self.records.save(db)?;
+        self.mailbox.save(db)
+    }
+
+    /// Number and body of the last record.
+    pub(crate) fn last(&self, db: &Connection) -> rusqlite::Result<Option<(Uid, i64)>> {
+        cached(db, "SELECT uid, body FROM items WHERE folder = ? ORDER BY uid DESC LIMIT 1")?
+            .query_row([signed(self.records.folder.id.0)], |row| Ok((row.get(0)?, row.get(1)?)))
+            .optional()
+    }
+}
+
+pub(crate) fn open_volume(db: &Connection) -> rusqlite::Result<Option<MailboxId>> {
+    let sql = "SELECT m.uuid FROM counters c JOIN mailboxes m ON m.id = c.value WHERE c.name = ?";
+    cached(db, sql)?
+        .query_row([OPEN], |row| Ok(MailboxId(Uuid::from_bytes(row.get(0)?))))
+        .optional()
+}
+
+/// Answers [`Request::Archive`].
+pub(crate) fn answer(db: &Connection, question: ArchiveQuestion) -> Outcome {
+    Ok(Response::Archive(match question {
+        ArchiveQuestion::Volumes => ArchiveAnswer::Volumes(volumes(db)?),
+        ArchiveQuestion::Rows { volume, numbers, ascending, sought, limit } => {
+            let volume = VolumeRow::load(db, volume)?.ok_or(Refusal::NotFound)?;
+            let limit = (limit as usize).clamp(1, Request::MAX_ITEMS);
+            rows(
+                db,
+                &volume,
+                (UidSet::from_ranges(numbers.0), ascending),
+                sought.as_deref(),
+                limit,
+            )?
+        }
+    }))
+}
+
+fn volumes(db: &Connection) -> Result<Vec<Volume>, Stop> {
+    let first = MailboxId::volume(Month(0), &[0; 32]).0.into_bytes();
+    let last = MailboxId::volume(Month(u16::MAX), &[0xff; 32]).0.into_bytes();
+    let sql = "SELECT uuid FROM mailboxes WHERE uuid BETWEEN ? AND ? ORDER BY uuid";
+    let ids: Vec<[u8; 16]> =
+        cached(db, sql)?.query_map([first, last], |row| row.get(0))?.collect::<Result<_, _>>()?;
+    let (open, mut all) = (open_volume(db)?, Vec::new());
+    for id in ids.into_iter().map(|id| MailboxId(Uuid::from_bytes(id))) {
+        let Some(volume) = VolumeRow::load(db, id)? else { continue };
+        let folder = &volume.messages.folder;
+        all.push(Volume {
+            id,
+            store: GroupId(0),
+            folder: folder.id,
+            messages: folder.exists,
+            bytes: folder.size,
+            last: volume.last(db)?.map_or(0, |(number, _)| number),
+            modseq: volume.mailbox.modseq,
+            is_open: open == Some(id),
+        });
+    }
+    Ok(all)
+}
+
+fn rows(
+    db: &Connection,
+    volume: &VolumeRow,
+    (numbers, ascending): (UidSet, bool),
+    sought: Option<&Sought>,
+    limit: usize,
+) -> Result<ArchiveAnswer, Stop> {
+    let mut statement = cached(
+        db,
+        &format!(
+            "SELECT i.uid, i.received, b.hash, s.bytes FROM items i JOIN bodies b ON b.id = i.body
+             LEFT JOIN small_bodies s ON s.body = i.body
+             WHERE i.folder = ? AND i.uid BETWEEN ? AND ? ORDER BY i.uid {}",
+            if ascending { "ASC" } else { "DESC" }
+        ),
+    )?;
+    let mut message = cached(
+        db,
+        "SELECT b.hash FROM items i JOIN bodies b ON b.id = i.body WHERE i.folder = ? AND i.uid = ?",
+    )?;
+    let (records, messages) = (volume.records.folder.id.0, volume.messages.folder.id.0);
+    let mut ranges = numbers.0.clone();
+    if !ascending {
+        ranges.reverse();
+    }
+    let (mut rows, mut looked_at) = (Vec::new(), 0);
+    for (first, last) in ranges {
+        let mut found = statement.query(params![signed(records), first, last])?;
+        while let Some(row) = found.next()? {
+            let number: Uid = row.get(0)?;
+            if rows.len() >= limit || looked_at >= LOOKED_AT {
+                let done = if ascending { (0, number - 1) } else { (number + 1, Uid::MAX) };
+                return Ok(ArchiveAnswer::Rows { rows, rest: numbers.minus(&UidSet(vec![done])) });
+            }
+            let link = BodyHash(row.get(2)?);
+            let bytes = row.get_ref(3)?.as_blob_or_null()?;
+            looked_at += bytes.map_or(0, <[u8]>::len);
+            // of what cannot be read, whoever asks is to know
+            let other = |sought: &Sought| {
+                bytes.and_then(Record::decode).is_some_and(|record| !sought.matches(&record))
+            };
+            if sought.is_some_and(other) {
+                continue;
+            }
+            let hash = message.query_row(params![signed(messages), number], |row| row.get(0));
+            rows.push(ArchiveRow {
+                number,
+                at: Timestamp(unsigned(row.get(1)?)),
+                link,
+                bytes: bytes.map(Bytes::copy_from_slice),
+                message: hash.optional()?.map(BodyHash),
+            });
+        }
+    }
+    Ok(ArchiveAnswer::Rows { rows, rest: UidSet::default() })
+}
