@@ -76,6 +76,8 @@ async function watched(context, url) {
     if ((message.type() === "error" || /Content.Security.Policy/i.test(text)) && !expected) complaints.push(text);
   });
   page.on("pageerror", (error) => complaints.push(String(error)));
+  // Choosers are caught only while somebody listens, and that takes a moment to begin: a key may be quicker.
+  page.on("filechooser", () => {});
   page.on("request", (request) => {
     const address = request.url();
     if (!address.startsWith("data:") && new URL(address).origin !== origin) complaints.push(`request to ${address}`);

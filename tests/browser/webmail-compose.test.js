@@ -75,15 +75,18 @@ async function attach(name, buffer) {
   await chooser.setFiles({ name, mimeType: "application/pdf", buffer });
 }
 
-/** The node does what the next request with this in it asks for, and its answer is lost. */
-function loseAnswerTo(part) {
-  return new Promise((lost) => void page.route(API, async function lose(route) {
-    if (!route.request().postData().includes(part)) return route.fallback();
+/** The node does what the next request with this in it asks for, and its answer is lost. `cause` leads to that request. */
+async function loseAnswerTo(part, cause) {
+  let [isTaken, isLost] = [false, false];
+  await page.route(API, async (route) => {
+    if (isTaken || !route.request().postData().includes(part)) return route.fallback();
+    isTaken = true;
     await route.fetch({ headers: await route.request().allHeaders() });
     await route.abort();
-    await page.unroute(API, lose);
-    lost();
-  }));
+    isLost = true;
+  });
+  await cause();
+  await until(() => isLost);
 }
 
 before(async () => {
@@ -236,10 +239,10 @@ test("a draft outlasts a reload and a node that fails, is there once, and can be
 
   status = 401;
   await page.getByLabel("Password", { exact: true }).fill(need("POSTHOUSE_PASSWORD"));
-  status = 0;
-  const lost = loseAnswerTo('"create":{"draft"');
-  await page.keyboard.press("Enter");
-  await lost;
+  await loseAnswerTo('"create":{"draft"', () => {
+    status = 0;
+    return page.keyboard.press("Enter");
+  });
   await saved();
   await anna.context.setOffline(true);
   await text().getByText("First thought.").click();
@@ -262,10 +265,13 @@ test("a draft outlasts a reload and a node that fails, is there once, and can be
   await text().press("Control+s");
   await saved();
   assert.equal((await mail(anna, "drafts", "Plan"))[0].id, id, "saved without a change");
-  const unanswered = loseAnswerTo("EmailSubmission/set");
-  await button("Send").click();
-  await unanswered;
+  // only the next page learns what became of it
+  let isCut = true;
+  await page.route(API, (route) => (isCut && route.request().postData().includes("EmailSubmission/query") ? route.abort() : route.fallback()));
+  await loseAnswerTo("EmailSubmission/set", () => button("Send").click());
   await page.reload();
+  isCut = false;
+  await page.getByText("The message is sent.").waitFor();
   await until(() => page.evaluate(async () => (await navigator.locks.query()).held.every(({ name }) => !name.includes("draft"))));
   const got = await arrived("Plan");
   assert.deepEqual([emails(got.cc), got.bcc, got.attachments[0].size], [["chen@example.test"], null, 8]);
@@ -319,9 +325,7 @@ test("a message whose answer was lost goes once, also if the node refuses to tel
     return route.fulfill(++asked === 1 ? { status: 403 } : { json: { methodResponses, sessionState: "" } });
   });
   await write("Only once", "Please pay.");
-  const lost = loseAnswerTo("EmailSubmission/set");
-  await button("Send").click();
-  await lost;
+  await loseAnswerTo("EmailSubmission/set", () => button("Send").click());
   await page.getByText("The message is sent.").waitFor();
   await gone();
   assert.deepEqual([asked, submitted, (await submissions("Only once")).length], [2, 0, 1]);

@@ -205,7 +205,9 @@ test("new mail is pushed, announced, and fetched as a change", async () => {
   await page.locator('[aria-live="polite"]', { hasText: "New message from Carla Weiss: Fresh" }).waitFor({ state: "attached" });
   page.off("request", note);
   assert.ok(asked.some((body) => body.includes("Email/changes")));
-  assert.deepEqual(asked.filter((body) => body.includes(`"${known}"`) || body.includes('"resultOf":"0"')), []);
+  // what a neighbour of the cursor needs to be shown may be asked for at any time
+  const forRows = asked.filter((body) => !body.includes('"trust"'));
+  assert.deepEqual(forRows.filter((body) => body.includes(`"${known}"`) || body.includes('"resultOf":"0"')), []);
   assert.equal(await page.title(), `(${(await anna.folder("inbox")).unreadEmails}) Mail – Posthouse`);
 });
 
