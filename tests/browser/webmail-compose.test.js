@@ -362,3 +362,23 @@ test("sending is undone before the draft opens, and a message waits for its time
   assert.deepEqual((await mail(bob, "inbox", "Price")).map(({ text }) => text.trim()), ["It costs 90."]);
   assert.deepEqual(await mail(anna, "drafts", "Price"), []);
 });
+
+test("signing off saves a draft that a closed tab has left", async () => {
+  await home();
+  const other = await anna.context.newPage();
+  await other.route(API, (route) => (route.request().postData().includes("Email/set") ? route.fulfill({ status: 500 }) : route.fallback()));
+  await other.goto(URL);
+  await other.getByRole("navigation", { name: "Areas" }).waitFor();
+  await other.keyboard.press("c");
+  await other.getByLabel("Subject").fill("Left behind");
+  await other.keyboard.press("Control+s");
+  await other.getByText("Kept in this browser").waitFor();
+  await other.close();
+  await until(() => page.evaluate(async () => (await navigator.locks.query()).held.every(({ name }) => !name.includes("draft"))));
+
+  // the sign-on stays, so that the folder can be looked at
+  await page.route("**/api/v1/session", (route) => (route.request().method() === "DELETE" ? route.fulfill({ status: 500 }) : route.fallback()));
+  await page.getByRole("button", { name: "Menu of Anna Example" }).click();
+  await page.getByRole("menuitem", { name: "Sign off" }).click();
+  await until(async () => (await mail(anna, "drafts", "Left behind"))[0]);
+});

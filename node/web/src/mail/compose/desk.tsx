@@ -31,6 +31,14 @@ async function restore() {
 }
 
 const restored = restore().catch(() => undefined);
+
+/** Saves what tabs have left since this one was opened, too. */
+export async function saveWhatIsLeft() {
+  await restored;
+  await restore();
+  await Promise.allSettled([...writings.values()].map((writing) => writing.save()));
+}
+
 /** The editor of each draft. */
 const editors = new Map<Writing, number>();
 

@@ -1,5 +1,6 @@
 import { lazy, Suspense, useEffect, useState } from "react";
 
+import { beforeSignOff } from "../shell/sign-off";
 import { KEPT, useEditors } from "./open";
 
 const Desk = lazy(() => import("./desk"));
@@ -11,6 +12,8 @@ function hasKept(): boolean {
     return false;
   }
 }
+
+beforeSignOff.add({ finish: async () => hasKept() && (await import("./desk")).saveWhatIsLeft(), isLeft: () => false });
 
 /** Shows the editors that are open. The shell has it once, outside all areas. */
 export function Editors() {

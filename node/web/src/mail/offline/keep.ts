@@ -2,9 +2,9 @@
 import { removeWorker } from "../../shared/worker";
 import { type Change, version } from "../inbox/data/account";
 import { listings } from "../inbox/data/listing";
-import { arrived, enqueue, waiting } from "../inbox/data/queue";
+import { arrived, enqueue, waiting, work } from "../inbox/data/queue";
 import { ownAccount } from "../jmap/client";
-import { removeDatabase } from "../shell/sign-off";
+import { beforeSignOff, forgetting, removeDatabase } from "../shell/sign-off";
 import { reachable, signedOff } from "../shell/state";
 import { keepBodies } from "./bodies";
 import { DRAFTS, mayKeep, PREFIX, shelf, storeList } from "./shelf";
@@ -34,8 +34,10 @@ async function removeOthers() {
   for (const name of await caches.keys()) if (isOther(name)) await caches.delete(name);
 }
 
-/** Does `work` as soon as a tab is no more: each has a lock while it lives. */
-const inPlaceOf = (tab: string | undefined, work: () => Promise<unknown>) => ("locks" in navigator ? navigator.locks.request(`posthouse-tab-${tab}`, work) : work());
+/** Each tab has a lock while it lives. */
+const lockOf = (tab: string | undefined) => `posthouse-tab-${tab}`;
+/** Does `work` as soon as a tab is no more. */
+const inPlaceOf = (tab: string | undefined, work: () => Promise<unknown>) => ("locks" in navigator ? navigator.locks.request(lockOf(tab), work) : work());
 
 /** Changes that a tab could not send before it went are sent by this one. */
 async function keepChanges() {
@@ -49,7 +51,14 @@ async function keepChanges() {
     await done;
     for (const change of left) void enqueue(change);
   };
-  for (const other of new Set((await database.getAll("changes")).map((change) => change.tab))) inPlaceOf(other, () => adopt(other)).catch(() => undefined);
+  const others = async () => [...new Set((await database.getAll("changes")).map((change) => change.tab))].filter((other) => other !== tab);
+  for (const other of await others()) inPlaceOf(other, () => adopt(other)).catch(() => undefined);
+  // of tabs that came and went after this one was opened
+  const finish = async () => {
+    for (const other of await others()) await navigator.locks.request(lockOf(other), { ifAvailable: true }, (lock) => lock && adopt(other));
+    await work();
+  };
+  beforeSignOff.add({ finish, isLeft: () => false });
   let stored = new Set<Change>();
   const store = later(0, async () => {
     const [before, now] = [stored, new Set(waiting.get())];
@@ -94,6 +103,9 @@ async function keepPages() {
 }
 
 export async function keep() {
+  addEventListener("beforeunload", (event) => {
+    if (!mayKeep() && !forgetting.signal.aborted && waiting.get().length > 0) event.preventDefault();
+  });
   if (!mayKeep()) return void (await Promise.all([removeOthers(), removeWorker()]));
   // a note that was not saved before a reload goes on in whatever area one is
   if ((sessionStorage.getItem(`posthouse-notes-${ownAccount()}`) ?? "{}") !== "{}") import("../notes/saving").catch(() => undefined);
