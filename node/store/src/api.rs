@@ -107,6 +107,8 @@ pub enum FolderUse {
     Contacts,
     /// Level 10. Notes.
     Notes,
+    /// Level 12. Part of the bin: only [`crate::Export`] tells of such.
+    Bin,
 }
 
 /// One folder with its counters: what SELECT, STATUS and LIST need, without reading an item.

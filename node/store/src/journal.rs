@@ -105,7 +105,7 @@ impl Stores {
             && let Some(uid) = uids.first().filter(|uid| **uid > KEPT && **uid % TRIM_EVERY == 0)
         {
             let (folder, uids) = (*folder, UidSet(vec![(1, uid - KEPT)]));
-            return self.request(Request::Remove { mailbox, folder, uids }).await;
+            return self.untraced().request(Request::Remove { mailbox, folder, uids }).await;
         }
         Ok(answer)
     }

@@ -2,6 +2,7 @@
 
 mod answers;
 mod archive;
+mod bin;
 mod bodies;
 mod deliveries;
 mod emails;
@@ -54,7 +55,7 @@ use crate::{
 };
 
 /// Statements kept prepared.
-const STATEMENTS: usize = 192;
+const STATEMENTS: usize = 256;
 /// Name of the database in the store's folder and in snapshots.
 pub(crate) const DATABASE: &str = "store.db";
 
@@ -75,6 +76,8 @@ pub(super) struct Step<'a> {
     events: &'a mut Vec<Event>,
     /// It is a step of a move: nothing happens to emails, they only are elsewhere.
     is_copying: bool,
+    /// Somebody moves or deletes.
+    acting: Option<bin::Acting>,
 }
 
 impl StoreMachine {
@@ -188,7 +191,7 @@ fn answer(
     let staged = command.bodies.iter().filter(|body| body.inline.is_none());
     named.extend(staged.map(|body| (body.hash, body.size)));
     let is_copying = matches!(command.call.request, Request::Moving(_));
-    let mut step = Step { db, at: command.call.at, events, is_copying };
+    let mut step = Step { db, at: command.call.at, events, is_copying, acting: None };
     let owner = answers::owner(&command.call.request);
     let response = settle(step.run(command.call.request, command.bodies))?;
     let encoded = encode(&response)?;
@@ -216,9 +219,7 @@ impl Step<'_> {
             RemoveFolder { mailbox, name } => {
                 self.remove_folder(mailbox, &name, Self::erase_folder)
             }
-            DiscardFolder { mailbox, name } => {
-                self.remove_folder(mailbox, &name, Self::discard_folder)
-            }
+            DiscardFolder { mailbox, name } => self.remove_folder(mailbox, &name, Self::throw_away),
             Sweep => self.sweep(),
             HandOver { mailbox, to, under } => self.hand_over(mailbox, to, &under),
             Subscribe { mailbox, name, subscribed } => self.subscribe(mailbox, &name, subscribed),
@@ -257,6 +258,8 @@ impl Step<'_> {
             SpoolRemove { id } => self.spool_remove(id),
             ChangeObjects { mailbox, change } => self.change_objects(mailbox, change, &bodies),
             ChangeEmails { mailbox, change } => self.change_emails(mailbox, change, &bodies),
+            Act { by, keep, request } => self.act((*by, keep), *request, bodies),
+            ChangeBin { mailbox, change } => self.change_bin(mailbox, change),
             Moving(step) => self.move_step(step, &bodies),
             Archived { request, filings } => self.run_archived(*request, filings, bodies),
             ChangeArchive(change) => self.change_archive(change, &bodies),
@@ -274,6 +277,7 @@ impl Step<'_> {
             | Submissions(_)
             | Archive(_)
             | Request::Export(_)
+            | Bin { .. }
             | Marks { .. }
             | Sort { .. }
             | Thread { .. }

@@ -22,6 +22,7 @@ mod reclaim;
 mod round;
 mod runner;
 mod survivor;
+mod trail;
 
 pub use drive::{Driver, MoveEnd, MoveError, Pace};
 pub use ledger::{Ledger, Mark, MarkError, Places, Standing, Wish};
@@ -229,6 +230,10 @@ pub enum Portion {
         /// Its bytes.
         message: Message,
     },
+
+    // --- level 12 ---
+    /// Rows of the trail, ascending.
+    Trail(Vec<crate::TrailRow>),
 }
 
 /// A place in the order of (modseq, uid).
@@ -403,6 +408,13 @@ pub enum Export {
         /// Only those with a higher id.
         after: MailboxId,
     },
+    /// A portion of the trail → [`Exported::Trail`].
+    Trail {
+        /// Whose.
+        mailbox: MailboxId,
+        /// Only rows with a higher number.
+        after: u64,
+    },
 }
 
 /// Answers to [`Export`].
@@ -459,6 +471,13 @@ pub enum Exported {
     LastEmails(Vec<(FolderId, Position)>),
     /// Level 12. Mailboxes by id; none: there are no more.
     Mailboxes(Vec<MailboxId>),
+    /// Level 12. A portion of a trail.
+    Trail {
+        /// Ascending; none: there are no more.
+        rows: Vec<crate::TrailRow>,
+        /// Number of the last row that there is.
+        last: u64,
+    },
 }
 
 /// State of a mailbox that leaves a store, or left it.

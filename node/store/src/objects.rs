@@ -291,6 +291,6 @@ pub enum ObjectChange {
 impl FolderUse {
     /// Whether a folder for this is one of mail.
     pub fn is_mail(self) -> bool {
-        !matches!(self, Self::Calendar | Self::Tasks | Self::Contacts | Self::Notes)
+        !matches!(self, Self::Calendar | Self::Tasks | Self::Contacts | Self::Notes | Self::Bin)
     }
 }

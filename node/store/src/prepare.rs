@@ -47,7 +47,7 @@ impl Message {
 
 /// Takes time in proportion to the length of the messages.
 pub(crate) fn prepare(mut call: Call) -> Result<Prepared, PrepareError> {
-    let mut messages = take_messages(&mut call.request);
+    let mut messages = take_messages(call.request.inner_mut());
     if matches!(
         call.request,
         Request::Append { .. } | Request::ChangeEmails { change: EmailChange::Create { .. }, .. }

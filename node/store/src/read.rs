@@ -1,6 +1,7 @@
 //! Reading requests, each on one state of the database.
 
 pub(crate) mod archive;
+pub(crate) mod bin;
 mod cache;
 pub(crate) mod emails;
 pub(crate) mod fold;
@@ -16,6 +17,7 @@ mod subject;
 pub(crate) mod text;
 pub(crate) mod texts;
 mod thread;
+pub(crate) mod trail;
 
 use bytes::Bytes;
 use posthouse_cluster::{MachineError, Timestamp};
@@ -70,8 +72,14 @@ pub(crate) fn mailbox(db: &Connection, id: MailboxId) -> Result<MailboxRow, Stop
     }
 }
 
-/// A folder by id, if it is in this mailbox.
-pub(crate) fn folder(
+/// A folder by id, if it is in this mailbox and not in its bin.
+pub(crate) fn folder(db: &Connection, mailbox: MailboxId, id: FolderId) -> Result<FolderRow, Stop> {
+    let found = any_folder(db, mailbox, id)?;
+    Ok(Some(found).filter(|row| !row.is_sack()).ok_or(Refusal::NoSuchFolder)?)
+}
+
+/// The same for those who copy a mailbox whole.
+pub(crate) fn any_folder(
     db: &Connection,
     mailbox_id: MailboxId,
     id: FolderId,

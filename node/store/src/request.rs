@@ -471,6 +471,32 @@ pub enum Request {
     Archive(crate::ArchiveQuestion),
     /// Erases from it, or moves a volume of it.
     ChangeArchive(crate::ArchiveChange),
+
+    // --- level 12: not asked for while [`crate::Stores::level`] is below [`Request::BIN_LEVEL`] ---
+    /// A request that moves or deletes, with a trail of that; what it deletes goes into the bin. [`crate::Stores`] makes it of such
+    /// requests.
+    Act {
+        /// Who asks.
+        by: Box<crate::Actor>,
+        /// What the bin of the mailbox keeps.
+        keep: crate::Keep,
+        /// Has the answer.
+        request: Box<Request>,
+    },
+    /// Asks about the bin or the trail → [`Response::Bin`]. Reads.
+    Bin {
+        /// Whose.
+        mailbox: MailboxId,
+        /// What.
+        question: crate::BinQuestion,
+    },
+    /// Takes something out of the bin, or does a chore for it.
+    ChangeBin {
+        /// Whose.
+        mailbox: MailboxId,
+        /// How.
+        change: crate::BinChange,
+    },
 }
 
 /// What [`Request::ChangeFolder`] does.
@@ -535,7 +561,10 @@ impl Request {
             | Self::ObjectFolders { mailbox, .. }
             | Self::Objects { mailbox, .. }
             | Self::ObjectChanges { mailbox, .. }
+            | Self::Bin { mailbox, .. }
+            | Self::ChangeBin { mailbox, .. }
             | Self::ChangeObjects { mailbox, .. } => vec![*mailbox],
+            Self::Act { request, .. } => request.mailboxes(),
             Self::Deliver { local, .. } | Self::DeliverOnce { local, .. } => {
                 local.iter().map(|recipient| recipient.mailbox).collect()
             }

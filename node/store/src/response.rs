@@ -158,6 +158,8 @@ pub enum Response {
     Submissions(Vec<crate::Submission>),
     /// Level 12. About the archive.
     Archive(crate::ArchiveAnswer),
+    /// Level 12. About the bin or the trail.
+    Bin(crate::BinAnswer),
 }
 
 /// Why a request was not done.

@@ -2,6 +2,7 @@
 
 pub(crate) mod email;
 pub(crate) mod object;
+pub(crate) mod sack;
 
 use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::{CachedStatement, Connection, OptionalExtension, Row, params};
@@ -61,6 +62,22 @@ impl MailboxRow {
             self.next_validity
         ])?;
         Ok(())
+    }
+
+    /// Counts items of a folder in.
+    pub(crate) fn count(&mut self, folder: &FolderRow, bytes: u64, items: u64) {
+        if !folder.is_sack() {
+            self.usage.bytes += bytes;
+            self.usage.items += items;
+        }
+    }
+
+    /// Counts items of a folder out.
+    pub(crate) fn discount(&mut self, folder: &FolderRow, bytes: u64, items: u64) {
+        if !folder.is_sack() {
+            self.usage.bytes = self.usage.bytes.saturating_sub(bytes);
+            self.usage.items = self.usage.items.saturating_sub(items);
+        }
     }
 
     /// Whether so much more would be too much.
@@ -194,6 +211,11 @@ impl FolderRow {
         Ok(())
     }
 
+    /// Whether it is part of the bin: its items count for no quota.
+    pub(crate) fn is_sack(&self) -> bool {
+        self.folder.purpose == FolderUse::Bin
+    }
+
     /// Counts an item in.
     pub(crate) fn count(&mut self, item: &ItemRow) {
         let folder = &mut self.folder;
@@ -314,7 +336,7 @@ pub(crate) fn unsigned(value: i64) -> u64 {
     u64::try_from(value).unwrap_or(0)
 }
 
-const PURPOSES: [FolderUse; 11] = [
+const PURPOSES: [FolderUse; 12] = [
     FolderUse::None,
     FolderUse::Inbox,
     FolderUse::Drafts,
@@ -326,6 +348,7 @@ const PURPOSES: [FolderUse; 11] = [
     FolderUse::Tasks,
     FolderUse::Contacts,
     FolderUse::Notes,
+    FolderUse::Bin,
 ];
 
 /// Number of a purpose in the database.

@@ -11,6 +11,7 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
     Migration::Adds(STEP_4),
     Migration::Adds(STEP_5),
     Migration::Adds(STEP_6),
+    Migration::Adds(STEP_7),
 ];
 
 const STEP_1: &str = "
@@ -328,4 +329,20 @@ CREATE TABLE submissions (
 CREATE INDEX submissions_by_owner ON submissions (owner, key);
 CREATE INDEX submissions_held ON submissions (send_at) WHERE status = 0;
 CREATE INDEX submissions_ended ON submissions (ended) WHERE ended IS NOT NULL;
+";
+
+/// The bin and the trail. Empty until all replicas know them.
+const STEP_7: &str = "
+-- the folders that bins consist of
+CREATE INDEX sacks ON folders (mailbox) WHERE purpose = 11;
+
+CREATE TABLE trail (
+    mailbox     INTEGER NOT NULL,
+    -- of its last line
+    number      INTEGER NOT NULL,
+    at          INTEGER NOT NULL,
+    bytes       BLOB NOT NULL
+);
+CREATE UNIQUE INDEX trail_by_number ON trail (mailbox, number);
+CREATE INDEX trail_by_time ON trail (mailbox, at, number);
 ";

@@ -8,7 +8,7 @@ use rusqlite::Connection;
 use unicode_normalization::UnicodeNormalization as _;
 
 use crate::{
-    FolderChange, FolderUse, Request,
+    BinChange, FolderChange, FolderUse, Request,
     machine::names,
     rows::{FolderRow, MailboxRow},
     uses,
@@ -69,6 +69,7 @@ pub(crate) fn matters(request: &Request) -> bool {
         | Request::Append { folder: name, .. }
         | Request::Copy { to: name, .. }
         | Request::CopyWithin { to: name, .. }
+        | Request::ChangeBin { change: BinChange::Recover { to: Some(name), .. }, .. }
         | Request::Move { to: name, .. } => is_foreign(name),
         _ => false,
     }
@@ -119,6 +120,10 @@ pub(crate) fn settle(
         | Request::Copy { to: name, .. }
         | Request::CopyWithin { to: name, .. }
         | Request::Move { to: name, .. } => known(name),
+        Request::ChangeBin { change: BinChange::Recover { to: Some(name), .. }, .. } => {
+            *name = place(db, mailbox, name)?;
+            known(name)
+        }
         Request::Subscribe { name, .. } => {
             let before = name.clone();
             known(name)?;

@@ -299,8 +299,9 @@ impl Store {
         let at = call.at;
         let call = self.spell(call).await?;
         let discards = matches!(
-            call.request,
+            call.request.inner(),
             Request::DiscardFolder { .. }
+                | Request::ChangeBin { .. }
                 | Request::DiscardMailbox { .. }
                 | Request::ChangeFolder { change: FolderChange::Discard { .. }, .. }
                 | Request::ChangeObjects { change: ObjectChange::Discard { .. }, .. }
@@ -328,13 +329,13 @@ impl Store {
 
     /// Writes names of folders as they are stored.
     async fn spell(&self, mut call: Call) -> Result<Call, StoreError> {
-        if !spelling::matters(&call.request) {
+        if !spelling::matters(call.request.inner()) {
             return Ok(call);
         }
         let Some(mailbox) = call.request.mailboxes().first().copied() else { return Ok(call) };
         let spelled = self.inner.readers.read(move |db| {
             if let Some(mailbox) = MailboxRow::load(db, mailbox)? {
-                spelling::settle(db, &mailbox, &mut call.request)?;
+                spelling::settle(db, &mailbox, call.request.inner_mut())?;
             }
             Ok(call)
         });
@@ -343,7 +344,7 @@ impl Store {
 
     async fn prepare(&self, call: Call) -> Result<Result<Prepared, Refusal>, StoreError> {
         let with_messages = matches!(
-            call.request,
+            call.request.inner(),
             Request::Append { .. }
                 | Request::Deliver { .. }
                 | Request::DeliverOnce { .. }
@@ -414,6 +415,7 @@ impl Request {
                 | Self::Submissions(_)
                 | Self::Archive(_)
                 | Self::Export(_)
+                | Self::Bin { .. }
                 | Self::Marks { .. }
                 | Self::Sort { .. }
                 | Self::Thread { .. }

@@ -1,5 +1,6 @@
 //! All stores of the cluster as one: what protocols use instead of a [`Store`].
 
+mod bin;
 mod feed;
 mod locate;
 mod route;
@@ -43,6 +44,8 @@ pub struct Stores {
     inner: Arc<Inner>,
     patience: Duration,
     intake: Intake,
+    /// What is deleted goes into the bin and the trail.
+    is_traced: bool,
 }
 
 struct Inner {
@@ -85,12 +88,18 @@ impl Stores {
         });
         serve::start(&inner, &*network);
         feed::start(&inner);
-        Self { inner, patience: PATIENCE, intake: Intake::Own }
+        bin::start(&inner);
+        Self { inner, patience: PATIENCE, intake: Intake::Own, is_traced: true }
     }
 
     /// This store alone, for tests and for a cluster of one.
     pub fn single(store: Store) -> Self {
-        let locate = Arc::new(locate::Only(store.id()));
+        Self::single_keeping(store, crate::Keep::default())
+    }
+
+    /// The same with a bin for every mailbox.
+    pub fn single_keeping(store: Store, keep: crate::Keep) -> Self {
+        let locate = Arc::new(locate::Only(store.id(), keep));
         let stores = Self::new(store.environment().clone(), Arc::new(Alone), locate);
         stores.add(store);
         stores
@@ -325,6 +334,6 @@ impl Stores {
             }
             request => request,
         };
-        Call { request, ..call }
+        Call { request: self.acted(request), ..call }
     }
 }

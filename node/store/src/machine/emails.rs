@@ -66,6 +66,9 @@ impl Step<'_> {
         let Some(old) = EmailRow::of_item(self.db, folder.folder.id, item.uid)? else {
             return Ok(());
         };
+        if folder.is_sack() {
+            return self.erase_email(&old);
+        }
         let mut new = old.clone();
         (new.item.flags, new.item.keywords) = (item.flags, item.keywords.clone());
         self.replace_email(mailbox, &old, &new)
@@ -92,6 +95,8 @@ impl Step<'_> {
         uid: Uid,
     ) -> Result<(), Stop> {
         match EmailRow::of_item(self.db, folder.folder.id, uid)? {
+            // everybody was told when the folder was deleted
+            Some(old) if folder.is_sack() => self.erase_email(&old),
             Some(old) => self.remove_email(mailbox, &old),
             None => Ok(()),
         }
@@ -130,7 +135,7 @@ impl Step<'_> {
         emails.iter().try_for_each(|email| self.erase_email(email))
     }
 
-    /// Erases all that is kept for the emails of a mailbox that is gone: the next one may get its number.
+    /// Erases all that is kept for the emails of a mailbox that is gone, and its trail: the next one may get its number.
     pub(super) fn forget_emails(&self, mailbox: i64) -> Result<(), Stop> {
         self.drop_uploads(mailbox)?;
         for table in [
@@ -140,6 +145,7 @@ impl Step<'_> {
             "email_events",
             "email_folders",
             "email_mailboxes",
+            "trail",
         ] {
             self.db.execute(&format!("DELETE FROM {table} WHERE mailbox = ?"), [mailbox])?;
         }

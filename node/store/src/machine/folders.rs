@@ -29,7 +29,7 @@ impl Step<'_> {
             }
             FolderChange::Discard { name } => {
                 self.remove_folder(mailbox, &name, |step, mailbox, folder| {
-                    step.discard_folder(mailbox, folder)?;
+                    step.throw_away(mailbox, folder)?;
                     step.remember_folder(mailbox, folder)
                 })
             }
@@ -61,9 +61,9 @@ impl Step<'_> {
     }
 
     pub(super) fn check_room(&self, mailbox: &MailboxRow) -> Result<(), Stop> {
-        let folders: i64 =
-            cached(self.db, "SELECT count(*) FROM folders WHERE mailbox = ? AND uid_validity > 0")?
-                .query_row([mailbox.row], |row| row.get(0))?;
+        let sql =
+            "SELECT count(*) FROM folders WHERE mailbox = ? AND uid_validity > 0 AND purpose <> 11";
+        let folders: i64 = cached(self.db, sql)?.query_row([mailbox.row], |row| row.get(0))?;
         if folders >= MAX_FOLDERS {
             return Err(Refusal::Limit(format!("{MAX_FOLDERS} folders in a mailbox")).into());
         }

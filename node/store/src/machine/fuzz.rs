@@ -7,7 +7,7 @@ use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::Connection;
 use uuid::Uuid;
 
-use super::{answer, emails, moving};
+use super::{answer, bin, emails, moving};
 use crate::{
     Call, DeliveryId, Envelope, Facts, FlagChange, Flags, FolderChange, FolderId, FolderUse,
     LocalRecipient, MailboxId, Message, NewItem, ObjectChange, ObjectKind, Only, Placed, Property,
@@ -29,8 +29,8 @@ const INVARIANTS: &[&str] = &[
         OR deleted <> (SELECT count(*) FROM items WHERE folder = f.id AND flags & 8 <> 0)
         OR uid_next <= (SELECT coalesce(max(uid), 0) FROM items WHERE folder = f.id)",
     "SELECT 1 FROM mailboxes m WHERE
-        used_items <> (SELECT total(items) FROM folders WHERE mailbox = m.id)
-        OR used_bytes <> (SELECT total(size) FROM folders WHERE mailbox = m.id)",
+        used_items <> (SELECT total(items) FROM folders WHERE mailbox = m.id AND purpose <> 11)
+        OR used_bytes <> (SELECT total(size) FROM folders WHERE mailbox = m.id AND purpose <> 11)",
     "SELECT 1 FROM bodies b WHERE refs <> (SELECT count(*) FROM items WHERE body = b.id)
         + (SELECT count(*) FROM submissions WHERE body = b.id)
         + (SELECT count(*) FROM spool WHERE body = b.id)
@@ -42,7 +42,8 @@ const INVARIANTS: &[&str] = &[
     "SELECT 1 FROM spool WHERE body NOT IN (SELECT id FROM bodies)",
     "SELECT 1 FROM objects WHERE folder NOT IN (SELECT id FROM folders)",
     // of what arrives, some may follow
-    "SELECT 1 FROM items i JOIN folders f ON f.id = i.folder WHERE f.purpose > 6 AND f.mailbox > 0
+    "SELECT 1 FROM items i JOIN folders f ON f.id = i.folder
+        WHERE f.purpose BETWEEN 7 AND 10 AND f.mailbox > 0
         AND f.mailbox NOT IN (SELECT m.id FROM mailboxes m JOIN arrivals a ON m.uuid = a.id)
         AND NOT EXISTS (SELECT 1 FROM objects o WHERE o.folder = i.folder AND o.uid = i.uid)",
     "SELECT 1 FROM properties WHERE folder NOT IN (SELECT id FROM folders)",
@@ -76,7 +77,7 @@ pub(crate) fn command(data: &[u8]) {
 
 /// Panics where counts do not agree.
 pub(crate) fn check(store: &Connection, name: &str) {
-    for sql in INVARIANTS.iter().chain(emails::fuzz::INVARIANTS) {
+    for sql in INVARIANTS.iter().chain(emails::fuzz::INVARIANTS).chain(bin::fuzz::INVARIANTS) {
         let mut statement = store.prepare_cached(sql).expect("a query");
         assert!(!statement.exists([]).expect("a result"), "{name}: {sql}");
     }
@@ -114,6 +115,8 @@ fn furniture() -> Vec<Bytes> {
     requests.push(objects(ObjectChange::Make { purpose, slug, properties: vec![property()] }));
     requests.push(put("a"));
     requests.extend(emails::fuzz::furniture(ANNA));
+    requests.push(put("old"));
+    requests.extend(bin::fuzz::furniture(ANNA, CALENDAR));
     encoded(requests)
 }
 
@@ -206,6 +209,7 @@ pub(crate) fn seeds() -> Vec<Bytes> {
     });
     requests.extend(moving::fuzz::seeds());
     requests.extend(emails::fuzz::seeds(ANNA));
+    requests.extend(bin::fuzz::seeds(ANNA, CALENDAR));
     // ids that furniture does not have
     encoded(requests).into_iter().map(|bytes| renumbered(&bytes)).collect()
 }
@@ -292,7 +296,7 @@ mod tests {
     #[test]
     fn mutated_commands_are_answered_and_leave_every_count_right() {
         let seeds = seeds();
-        assert_eq!(seeds.len(), 52);
+        assert_eq!(seeds.len(), 64);
         let mut random = StdRng::seed_from_u64(31);
         let mut decoded = 0;
         for round in 0..3_000 {

@@ -33,6 +33,9 @@ impl Step<'_> {
         let under = under.ok_or(Refusal::BadName)?;
         source.modseq += 1;
         heir.modseq += 1;
+        if self.hand_over_trail(&source, &heir, &under)? {
+            return Ok(Response::More(true));
+        }
         let mut room = PORTION;
         let mut folders = FolderRow::all(self.db, &source)?;
         folders.retain(|folder| folder.folder.is_there());
@@ -87,6 +90,10 @@ impl Step<'_> {
             folder.save(self.db)?;
             for item in items {
                 let before = item.uid;
+                if target.is_sack() {
+                    // when it was deleted is known by its uid
+                    target.folder.uid_next = target.folder.uid_next.max(before);
+                }
                 let uid = self.add_item(heir, &mut target, item)?;
                 let sql = "UPDATE OR REPLACE objects SET folder = ?, uid = ?, born = ?3, modseq = ?3, schedule = ?3,
                      made_by = NULL, changed_by = NULL
@@ -139,15 +146,13 @@ impl Step<'_> {
         under: &str,
     ) -> Result<FolderRow, Stop> {
         let Folder { id, name, purpose, .. } = &folder.folder;
+        if folder.is_sack() {
+            return self.heirs_sack(heir, folder, under);
+        }
         if !purpose.is_mail() {
             return self.heirs_objects(heir, (*id, *purpose), under);
         }
-        let name = Bounds::OLD.check(&format!("{under}/{name}")).unwrap_or_else(|_| {
-            let last = name.rsplit('/').next().unwrap_or_default();
-            let end = (0..=SHORT_NAME.min(last.len())).rev().find(|at| last.is_char_boundary(*at));
-            let short = last.get(..end.unwrap_or(0)).unwrap_or_default();
-            format!("{under}/{short} ({})", folder.folder.id.0)
-        });
+        let name = heirs_name(under, name, *id);
         for parent in names::parents(&name) {
             if FolderRow::by_name(self.db, heir, parent)?.is_none() {
                 self.add_folder(heir, parent, FolderUse::None, true)?;
@@ -158,4 +163,14 @@ impl Step<'_> {
         }
         self.folder_named(heir, &name)
     }
+}
+
+/// The name that the heir has a folder of mail under.
+pub(super) fn heirs_name(under: &str, name: &str, id: FolderId) -> String {
+    Bounds::OLD.check(&format!("{under}/{name}")).unwrap_or_else(|_| {
+        let last = name.rsplit('/').next().unwrap_or_default();
+        let end = (0..=SHORT_NAME.min(last.len())).rev().find(|at| last.is_char_boundary(*at));
+        let short = last.get(..end.unwrap_or(0)).unwrap_or_default();
+        format!("{under}/{short} ({})", id.0)
+    })
 }

@@ -111,8 +111,7 @@ impl Step<'_> {
         folder.folder.uid_next += 1;
         folder.folder.highest_modseq = mailbox.modseq;
         folder.count(&item);
-        mailbox.usage.items += 1;
-        mailbox.usage.bytes += u64::from(item.size);
+        mailbox.count(folder, item.size.into(), 1);
         Ok(item.uid)
     }
 
@@ -225,6 +224,7 @@ impl Step<'_> {
             return Ok(Response::Copied { uid_validity, uids: moved });
         }
         mailbox.modseq += 1;
+        self.leaving(&source, &items, Some(&target))?;
         for (item, uid) in items.iter().zip(target.folder.uid_next..) {
             self.email_moves(&mailbox, (folder, item.uid), (target.folder.id, uid))?;
             // the reference goes along; add_item takes a second one
@@ -262,6 +262,7 @@ impl Step<'_> {
             return Ok(Response::Expunged { uids: UidSet::default(), modseq });
         }
         mailbox.modseq += 1;
+        self.leaving(&folder, &items, None)?;
         for item in &items {
             self.remove_item(&mut mailbox, &mut folder, item)?;
         }
@@ -285,8 +286,7 @@ impl Step<'_> {
         self.email_goes(mailbox, folder, item.uid)?;
         self.let_go(mailbox.row, item.body)?;
         folder.discount(item);
-        mailbox.usage.items = mailbox.usage.items.saturating_sub(1);
-        mailbox.usage.bytes = mailbox.usage.bytes.saturating_sub(u64::from(item.size));
+        mailbox.discount(folder, item.size.into(), 1);
         Ok(())
     }
 

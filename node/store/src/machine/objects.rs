@@ -22,7 +22,7 @@ const MAX_MAIL: usize = 200;
 pub(super) fn folder_name(purpose: FolderUse, slug: &str) -> Result<String, Refusal> {
     let root = match purpose {
         FolderUse::Contacts => "card",
-        purpose if !purpose.is_mail() => "cal",
+        FolderUse::Calendar | FolderUse::Tasks | FolderUse::Notes => "cal",
         _ => return Err(Refusal::BadName),
     };
     match slug.contains('/') {
@@ -33,6 +33,9 @@ pub(super) fn folder_name(purpose: FolderUse, slug: &str) -> Result<String, Refu
 
 /// Whether a folder of a kind can have this name.
 pub(super) fn is_folder_name(purpose: FolderUse, name: &str) -> bool {
+    if purpose == FolderUse::Bin {
+        return name.starts_with(crate::rows::sack::ROOT);
+    }
     let slug = name.rsplit('/').next().unwrap_or_default();
     folder_name(purpose, slug).is_ok_and(|right| right == name)
 }
@@ -66,7 +69,7 @@ impl Step<'_> {
             }
             ObjectChange::Discard { folder } => {
                 let folder = self.objects(&mailbox, folder)?;
-                self.remove_found_folder(mailbox, &folder, Self::discard_folder)
+                self.remove_found_folder(mailbox, &folder, Self::throw_away)
             }
             ObjectChange::Put { folder, name, object: _, facts, quiet, by, only, mail } => {
                 let folder = self.objects(&mailbox, folder)?;
@@ -106,7 +109,7 @@ impl Step<'_> {
     /// A folder of objects.
     fn objects(&self, mailbox: &MailboxRow, id: FolderId) -> Result<FolderRow, Stop> {
         let found = self.any_folder(mailbox, id)?;
-        let is_it = !found.folder.purpose.is_mail() && found.folder.is_there();
+        let is_it = !found.folder.purpose.is_mail() && !found.is_sack() && found.folder.is_there();
         Ok(is_it.then_some(found).ok_or(Refusal::NoSuchFolder)?)
     }
 
@@ -292,11 +295,12 @@ impl Step<'_> {
 
     /// Removes it as of the mailbox's present modseq. Folder and mailbox are saved by the caller.
     fn bury_object(
-        &self,
+        &mut self,
         mailbox: &mut MailboxRow,
         folder: &mut FolderRow,
         There { row, item }: There,
     ) -> Result<(), Stop> {
+        self.object_leaving(folder, &row, &item)?;
         self.remove_item(mailbox, folder, &item)?;
         self.bury(mailbox, folder, &UidSet(vec![(item.uid, item.uid)]))?;
         let gone = ObjectRow { uid: 0, modseq: mailbox.modseq, changed_by: None, ..row };

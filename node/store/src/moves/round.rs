@@ -53,6 +53,8 @@ pub(super) struct Carrier<'a> {
     pub emails: SentEmails,
     /// Somebody had asked for emails when the round began.
     pub emails_are_begun: bool,
+    /// The target has the trail up to this number.
+    pub trail: u64,
 }
 
 /// What the target has of a folder.
@@ -94,9 +96,11 @@ impl<'a> Carrier<'a> {
             bundle: Vec::new(),
             emails: SentEmails::default(),
             emails_are_begun: false,
+            trail: 0,
         };
         if carrier.step > 0 {
             carrier.resume_emails().await?;
+            carrier.resume_trail().await?;
         }
         let there = carrier.whole(true).await?.0.usage;
         link.note(|progress| (progress.items, progress.bytes) = (there.items, there.bytes));
@@ -121,12 +125,16 @@ impl<'a> Carrier<'a> {
             }
             self.carry_folder(folder).await?;
             match folder.folder.purpose.is_mail() {
-                true => self.carry_emails(&folder.folder).await?,
+                true => {
+                    self.carry_emails(&folder.folder).await?;
+                    self.carry_entries(&folder.folder).await?;
+                }
                 false => self.carry_objects(id).await?,
             }
             self.sent(id).seen = highest;
         }
         self.carry_emails_state(emails).await?;
+        self.carry_trail().await?;
         self.carry_answers().await?;
         if self.mailbox.is_none() || self.frozen {
             self.carry_deliveries().await?;

@@ -17,7 +17,8 @@ pub(crate) fn object_folders(
     viewer: Option<MailboxId>,
 ) -> Result<Response, Stop> {
     let rows = FolderRow::all(db, &mailbox(db, id)?)?.into_iter();
-    let rows = rows.filter(|row| !row.folder.purpose.is_mail() && row.folder.is_there());
+    let rows =
+        rows.filter(|row| !row.folder.purpose.is_mail() && !row.is_sack() && row.folder.is_there());
     let folders = rows.map(|row| object_folder(db, row, viewer)).collect::<Result<_, _>>()?;
     Ok(Response::ObjectFolders(folders))
 }

@@ -52,6 +52,15 @@ impl Store {
         Ok(found.await?)
     }
 
+    /// See [`read::bin::chores`].
+    pub(crate) async fn chores(
+        &self,
+        which: (i64, i64),
+        now: posthouse_cluster::Timestamp,
+    ) -> Result<Vec<(i64, crate::MailboxId, read::bin::Chores)>, StoreError> {
+        Ok(self.inner.readers.read(move |db| Ok(read::bin::chores(db, which, now)?)).await?)
+    }
+
     async fn body(
         &self,
         find: impl FnOnce(&Connection) -> Result<StoredBody, Stop> + Send + 'static,
@@ -84,7 +93,8 @@ pub(crate) fn from_index(
         Request::Folders { mailbox } => read::folders(db, mailbox),
         Request::Folder { mailbox, name } => read::folder_named(db, mailbox, &name),
         Request::Uids { mailbox, folder } => {
-            let folder = read::folder(db, mailbox, folder)?;
+            // moves and backups ask this of the bin, too
+            let folder = read::any_folder(db, mailbox, folder)?;
             let (uids, modseq) = memory.uids.uids(db, &folder)?;
             Ok(Response::Uids { uids, modseq })
         }
@@ -113,6 +123,7 @@ pub(crate) fn from_index(
             read::object_changes(db, (mailbox, folder), since, limit)
         }
         Request::Archive(question) => read::archive::answer(db, question),
+        Request::Bin { mailbox, question } => read::bin::answer(db, mailbox, question),
         Request::Export(what) => export(db, what),
         _ => Err(Refusal::Limit("not a reading request".into()).into()),
     }

@@ -2,7 +2,7 @@
 
 use posthouse_cluster::{GroupId, NodeId};
 
-use crate::MailboxId;
+use crate::{Keep, MailboxId};
 
 /// Where mailboxes and stores are: the directory's answers, from memory. Must not block.
 pub trait Locate: Send + Sync + 'static {
@@ -26,10 +26,14 @@ pub trait Locate: Send + Sync + 'static {
     fn is_lost(&self, _: GroupId) -> bool {
         false
     }
+    /// What the bin of a mailbox keeps.
+    fn keeping(&self, _mailbox: MailboxId) -> Keep {
+        Keep::default()
+    }
 }
 
 /// One store that has everything.
-pub(super) struct Only(pub(super) GroupId);
+pub(super) struct Only(pub(super) GroupId, pub(super) Keep);
 
 impl Locate for Only {
     fn store_of(&self, _: MailboxId) -> GroupId {
@@ -46,5 +50,9 @@ impl Locate for Only {
 
     fn level(&self) -> u32 {
         u32::MAX
+    }
+
+    fn keeping(&self, _: MailboxId) -> Keep {
+        self.1
     }
 }

@@ -59,6 +59,7 @@ impl Step<'_> {
                 self.add_references(item.body, 1)?;
             }
             if leaves {
+                self.leaving(&source, std::slice::from_ref(&item), target.as_ref())?;
                 self.remove_item(&mut mailbox, &mut source, &item)?;
                 self.bury(&mailbox, &mut source, &UidSet::from_uids([item.uid]))?;
             }

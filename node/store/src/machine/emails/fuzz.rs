@@ -14,7 +14,7 @@ pub(crate) const INVARIANTS: &[&str] = &[
         WHERE (i.folder, i.uid, i.flags, i.body) = (e.folder, e.uid, e.flags, e.body)
         AND i.keywords IS e.keywords)",
     "SELECT 1 FROM email_folders n JOIN folders f ON f.id = n.folder AND f.mailbox = n.mailbox
-     WHERE (n.numbered, n.emails, n.unread, n.threads, n.unread_threads) <> (SELECT count(*),
+     WHERE f.purpose <> 11 AND (n.numbered, n.emails, n.unread, n.threads, n.unread_threads) <> (SELECT count(*),
         count(iif(flags & 8 = 0, 1, NULL)), count(iif(flags & 25 = 0, 1, NULL)),
         count(DISTINCT iif(flags & 8 = 0, thread, NULL)),
         count(DISTINCT iif(flags & 25 = 0, thread, NULL)) FROM emails WHERE folder = n.folder)",

@@ -64,6 +64,8 @@ fn digest(db: &Connection, folder: &FolderRow) -> Result<[u8; 32], Stop> {
             hash.update(&row.get::<_, i64>(column)?.to_le_bytes());
         }
     }
-    read::emails::moved::digest(db, folder, &mut hash)?;
+    if !folder.is_sack() {
+        read::emails::moved::digest(db, folder, &mut hash)?;
+    }
     Ok(*hash.finalize().as_bytes())
 }

@@ -39,15 +39,20 @@ pub(crate) fn export(db: &Connection, what: Export) -> Result<Response, Stop> {
         Export::Digests { mailbox, folders } => return digest::digests(db, mailbox, &folders),
         Export::Arrivals => Exported::Arrivals(arriving::open_arrivals(db)?),
         Export::Objects { mailbox, folder, after } => {
-            let folder = read::folder(db, mailbox, folder)?;
+            let folder = read::any_folder(db, mailbox, folder)?;
             Exported::Objects(objects(db, &folder, after, MoveStep::PORTION as i64)?)
         }
         Export::Properties { mailbox, folder } => {
-            let folder = read::folder(db, mailbox, folder)?;
+            let folder = read::any_folder(db, mailbox, folder)?;
             Exported::Properties(read::properties(db, folder.folder.id)?)
         }
         Export::Emails { mailbox, folder, after, upto } => {
-            Exported::Emails(moved::emails(db, &read::folder(db, mailbox, folder)?, after, upto)?)
+            let folder = read::any_folder(db, mailbox, folder)?;
+            // a deleted folder has them only because erasing them takes time
+            match folder.is_sack() {
+                true => Exported::Emails(Vec::new()),
+                false => Exported::Emails(moved::emails(db, &folder, after, upto)?),
+            }
         }
         Export::EmailEvents { mailbox, after } => {
             Exported::EmailEvents(moved::events(db, &read::mailbox(db, mailbox)?, after)?)
@@ -56,6 +61,11 @@ pub(crate) fn export(db: &Connection, what: Export) -> Result<Response, Stop> {
             Exported::LastEmails(moved::last(db, &read::mailbox(db, mailbox)?)?)
         }
         Export::Mailboxes { after } => mailboxes(db, after)?,
+        Export::Trail { mailbox, after } => {
+            let mailbox = read::mailbox(db, mailbox)?;
+            let rows = read::trail::rows(db, &mailbox, after)?;
+            Exported::Trail { rows, last: read::trail::last(db, &mailbox)? }
+        }
         Export::EmailsState { mailbox } => {
             Exported::EmailsState(moved::state(db, &read::mailbox(db, mailbox)?)?)
         }
@@ -98,7 +108,7 @@ fn items(
     folder: FolderId,
     after: Position,
 ) -> Result<Exported, Stop> {
-    let folder = read::folder(db, mailbox, folder)?;
+    let folder = read::any_folder(db, mailbox, folder)?;
     let columns: Vec<_> = ItemRow::COLUMNS.split(", ").map(|name| format!("i.{name}")).collect();
     let mut statement = cached(
         db,
@@ -152,7 +162,7 @@ fn tombstones(
     folder: FolderId,
     after: Position,
 ) -> Result<Exported, Stop> {
-    let folder = read::folder(db, mailbox, folder)?;
+    let folder = read::any_folder(db, mailbox, folder)?;
     let mut statement = cached(
         db,
         "SELECT modseq, first, last FROM tombstones

@@ -10,8 +10,8 @@ use super::{
     arriving::ArrivalRow,
 };
 use crate::{
-    ArrivalState, BodyHash, FolderId, FolderState, MailboxState, ModSeq, MoveId, MovedItem,
-    Portion, Position, Refusal, RequestId, Response, Uid, UidSet,
+    ArrivalState, BodyHash, FolderId, FolderState, FolderUse, MailboxState, ModSeq, MoveId,
+    MovedItem, Portion, Position, Refusal, RequestId, Response, Uid, UidSet,
     command::NewBody,
     flags,
     rows::{FolderRow, ItemRow, MailboxRow, body_hash, cached, object, purpose_number, signed},
@@ -117,6 +117,7 @@ impl Step<'_> {
             Portion::Upload { body, at, message: _ } => {
                 self.import_upload(mailbox, (body, at), bodies)
             }
+            Portion::Trail(rows) => rows.iter().try_for_each(|row| self.put_trail(mailbox, row)),
             Portion::Deliveries { deliveries } => {
                 for delivery in deliveries {
                     self.note_delivery(Whom::Mailbox(arrival.mailbox), delivery)?;
@@ -138,7 +139,11 @@ impl Step<'_> {
         Ok(mailbox.save(self.db)?)
     }
 
-    fn import_folders(&self, mailbox: &MailboxRow, folders: &[FolderState]) -> Result<(), Stop> {
+    fn import_folders(
+        &self,
+        mailbox: &mut MailboxRow,
+        folders: &[FolderState],
+    ) -> Result<(), Stop> {
         let (mut ids, mut taken) = (BTreeSet::new(), BTreeSet::new());
         for FolderState { folder, .. } in folders {
             let is_name = match folder.purpose.is_mail() {
@@ -157,6 +162,16 @@ impl Step<'_> {
             }
         }
         for state in folders {
+            let before = FolderRow::by_id(self.db, mailbox, state.folder.id)?;
+            if let Some(before) = before
+                && before.is_sack() != (state.folder.purpose == FolderUse::Bin)
+            {
+                // it was deleted, and is part of the bin now
+                let (bytes, items) = (before.folder.size, u64::from(before.folder.exists));
+                mailbox.discount(&before, bytes, items);
+                mailbox.count(&FolderRow { folder: state.folder.clone(), ..before }, bytes, items);
+                mailbox.save(self.db)?;
+            }
             self.make_way(mailbox, state)?;
             self.put_folder(mailbox, state)?;
         }
@@ -209,9 +224,7 @@ impl Step<'_> {
     fn import_gone(&self, mailbox: &mut MailboxRow, folders: &[FolderId]) -> Result<(), Stop> {
         for id in folders {
             let Some(folder) = FolderRow::by_id(self.db, mailbox, *id)? else { continue };
-            let (bytes, items) = (folder.folder.size, u64::from(folder.folder.exists));
-            mailbox.usage.bytes = mailbox.usage.bytes.saturating_sub(bytes);
-            mailbox.usage.items = mailbox.usage.items.saturating_sub(items);
+            mailbox.discount(&folder, folder.folder.size, folder.folder.exists.into());
             self.erase_folder(mailbox, &folder)?;
             self.forget_arriving(&folder)?;
         }
@@ -308,16 +321,15 @@ impl Step<'_> {
         if let Source::Item(there) = source {
             self.email_flagged(mailbox, folder, &arrived)?;
             folder.discount(&there);
-            mailbox.usage.bytes = mailbox.usage.bytes.saturating_sub(u64::from(there.size));
+            mailbox.discount(folder, there.size.into(), 1);
             cached(self.db, "DELETE FROM items WHERE folder = ? AND uid = ?")?
                 .execute(params![row(folder), item.uid])?;
         } else {
             self.hold(mailbox.row, body)?;
-            mailbox.usage.items += 1;
         }
         arrived.insert(self.db, folder.folder.id)?;
         folder.count(&arrived);
-        mailbox.usage.bytes += u64::from(arrived.size);
+        mailbox.count(folder, arrived.size.into(), 1);
         folder.folder.uid_next = folder.folder.uid_next.max(item.uid + 1);
         folder.folder.highest_modseq = folder.folder.highest_modseq.max(item.modseq);
         Ok(())

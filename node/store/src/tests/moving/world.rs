@@ -282,6 +282,7 @@ fn name_of(request: &Request) -> &'static str {
                 Portion::Emails { .. } => "import emails",
                 Portion::EmailEvents(_) | Portion::EmailsState(_) => "import states",
                 Portion::Upload { .. } => "import upload",
+                Portion::Trail(_) => "import trail",
             },
         },
         Request::Export(Export::Digests { .. }) => "digests",

@@ -1,0 +1,248 @@
+//! Sacks: the hidden folders that a bin consists of. Each has items of one other folder, in the order in which they were deleted. What
+//! else is known of them stands in its properties, so that it goes wherever folders go.
+
+use std::collections::BTreeMap;
+
+use posthouse_cluster::Timestamp;
+use rusqlite::{Connection, OptionalExtension, Row, params};
+
+use super::{FolderRow, MailboxRow, cached, purpose_from, purpose_number, signed};
+use crate::{
+    FolderId, FolderUse, MailEnvelope, Origin, Pick, Property, Summary, Uid, UidSet,
+    machine::names::INBOX, trail::line,
+};
+
+/// How the names of sacks begin. No folder of mail can be called so.
+pub(crate) const ROOT: &str = "/bin/";
+/// The viewer of properties that are the store's own: no account has such an id.
+pub(crate) const OWN: [u8; 16] = [0xff; 16];
+/// Name of the property that has the [`Label`]. It sorts behind those of [`Stamp`]s.
+const LABEL: &str = "from";
+
+/// How a sack came to be.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Kind {
+    /// Items were deleted.
+    Items,
+    /// It is the folder itself, which was deleted.
+    Whole,
+    /// Items were deleted of which there is something newer.
+    Replaced,
+}
+
+/// Where the items of a sack were.
+#[derive(Clone, Debug)]
+pub(crate) struct Label {
+    pub kind: Kind,
+    pub from: FolderId,
+    pub purpose: FolderUse,
+    pub name: String,
+}
+
+impl Label {
+    pub(crate) fn of(kind: Kind, folder: &crate::Folder) -> Self {
+        Self { kind, from: folder.id, purpose: folder.purpose, name: folder.name.clone() }
+    }
+
+    /// A sack has none if its mailbox lost the other store in the middle of a move.
+    pub(crate) fn load(db: &Connection, sack: FolderId) -> rusqlite::Result<Self> {
+        let read = |text: String| {
+            let mut words = text.splitn(4, ' ');
+            let kinds = [Kind::Items, Kind::Whole, Kind::Replaced];
+            let kind = *kinds.get(words.next()?.parse::<usize>().ok()?)?;
+            let from = FolderId(words.next()?.parse().ok()?);
+            let purpose = purpose_from(words.next()?.parse().ok()?);
+            Some(Self { kind, from, purpose, name: words.next()?.to_owned() })
+        };
+        let (kind, purpose) = (Kind::Whole, FolderUse::None);
+        let label = property(db, sack, OWN, LABEL)?.and_then(read);
+        Ok(label.unwrap_or_else(|| Self { kind, from: sack, purpose, name: INBOX.into() }))
+    }
+
+    pub(crate) fn save(&self, db: &Connection, sack: FolderId) -> rusqlite::Result<()> {
+        let (kind, purpose) = (self.kind as u8, purpose_number(self.purpose));
+        put(db, sack, LABEL, &format!("{kind} {} {purpose} {}", self.from.0, self.name))
+    }
+}
+
+/// A time at a uid. In a sack: the items from this one on, up to the next stamp, were deleted then. In a folder of mail: those below
+/// it were there by then.
+#[derive(Clone, Debug)]
+pub(crate) struct Stamp {
+    pub uid: Uid,
+    pub at: Timestamp,
+    pub by: String,
+}
+
+impl Stamp {
+    const WHERE: &str = "FROM properties WHERE folder = ? AND viewer = ? AND name < ':'";
+
+    /// Ascending by uid.
+    pub(crate) fn all(db: &Connection, folder: FolderId) -> rusqlite::Result<Vec<Self>> {
+        cached(db, &format!("SELECT name, value {} ORDER BY name", Self::WHERE))?
+            .query_map(params![signed(folder.0), OWN], Self::read)?
+            .collect()
+    }
+
+    pub(crate) fn first(db: &Connection, folder: FolderId) -> rusqlite::Result<Option<Self>> {
+        Self::one(db, folder, "ASC")
+    }
+
+    pub(crate) fn last(db: &Connection, folder: FolderId) -> rusqlite::Result<Option<Self>> {
+        Self::one(db, folder, "DESC")
+    }
+
+    fn one(db: &Connection, folder: FolderId, order: &str) -> rusqlite::Result<Option<Self>> {
+        cached(db, &format!("SELECT name, value {} ORDER BY name {order} LIMIT 1", Self::WHERE))?
+            .query_row(params![signed(folder.0), OWN], Self::read)
+            .optional()
+    }
+
+    pub(crate) fn count(db: &Connection, folder: FolderId) -> rusqlite::Result<u32> {
+        cached(db, &format!("SELECT count(*) {}", Self::WHERE))?
+            .query_row(params![signed(folder.0), OWN], |row| row.get(0))
+    }
+
+    fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
+        let (uid, value) = (row.get_ref(0)?.as_str()?, row.get_ref(1)?.as_str()?);
+        let (at, by) = value.split_once(' ').unwrap_or((value, ""));
+        let (uid, at) = (uid.parse().unwrap_or(0), Timestamp(at.parse().unwrap_or(0)));
+        Ok(Self { uid, at, by: by.to_owned() })
+    }
+
+    pub(crate) fn save(&self, db: &Connection, folder: FolderId) -> rusqlite::Result<()> {
+        put(db, folder, &format!("{:010}", self.uid), &format!("{} {}", self.at.0, self.by))
+    }
+
+    /// Forgets those from one uid to another.
+    pub(crate) fn forget(
+        db: &Connection,
+        folder: FolderId,
+        (first, last): (Uid, Uid),
+    ) -> rusqlite::Result<()> {
+        let sql = "DELETE FROM properties WHERE folder = ? AND viewer = ? AND name BETWEEN ? AND ?";
+        let (first, last) = (format!("{first:010}"), format!("{last:010}"));
+        cached(db, sql)?.execute(params![signed(folder.0), OWN, first, last]).map(drop)
+    }
+}
+
+fn put(db: &Connection, folder: FolderId, name: &str, value: &str) -> rusqlite::Result<()> {
+    let sql = "INSERT OR REPLACE INTO properties (folder, viewer, name, value) VALUES (?, ?, ?, ?)";
+    cached(db, sql)?.execute(params![signed(folder.0), OWN, name, value]).map(drop)
+}
+
+fn property(
+    db: &Connection,
+    folder: FolderId,
+    viewer: [u8; 16],
+    name: &str,
+) -> rusqlite::Result<Option<String>> {
+    cached(db, "SELECT value FROM properties WHERE folder = ? AND viewer = ? AND name = ?")?
+        .query_row(params![signed(folder.0), viewer, name], |row| row.get(0))
+        .optional()
+}
+
+/// What people call a folder with this use and name; `id` has its properties.
+pub(crate) fn title(
+    db: &Connection,
+    id: FolderId,
+    purpose: FolderUse,
+    name: &str,
+) -> rusqlite::Result<String> {
+    if purpose.is_mail() {
+        return Ok(name.to_owned());
+    }
+    let slug = || name.rsplit('/').next().unwrap_or_default().to_owned();
+    Ok(property(db, id, [0; 16], Property::NAME)?.map_or_else(slug, |name| line(&name, 500)))
+}
+
+/// A sack with all that is known of it.
+#[derive(Clone, Debug)]
+pub(crate) struct Sack {
+    pub row: FolderRow,
+    pub label: Label,
+    pub origin: Origin,
+    /// Has the properties of the folder that the items were in: that one, as a sack or not, or else this one.
+    pub described: FolderId,
+    /// When something was put in last.
+    pub last: Timestamp,
+}
+
+impl Sack {
+    /// All of a mailbox, by id.
+    pub(crate) fn all(db: &Connection, mailbox: &MailboxRow) -> rusqlite::Result<Vec<Self>> {
+        let folders = FolderRow::all(db, mailbox)?.into_iter();
+        let folders: BTreeMap<_, _> = folders.map(|row| (row.folder.id, row)).collect();
+        let mut sacks = Vec::new();
+        for (id, row) in folders.iter().filter(|(_, row)| row.is_sack()) {
+            let label = Label::load(db, *id)?;
+            let (described, name, is_gone) = match folders.get(&label.from) {
+                Some(whole) if whole.is_sack() => {
+                    (label.from, Label::load(db, label.from)?.name, true)
+                }
+                Some(there) => (label.from, there.folder.name.clone(), false),
+                None => {
+                    let is_gone = FolderRow::by_name(db, mailbox, &label.name)?.is_none();
+                    (*id, label.name.clone(), is_gone)
+                }
+            };
+            let (purpose, title) = (label.purpose, title(db, described, label.purpose, &name)?);
+            let last = Stamp::last(db, *id)?.map_or(Timestamp(0), |stamp| stamp.at);
+            let origin = Origin { name, title, purpose, is_gone };
+            sacks.push(Self { row: row.clone(), label, origin, described, last });
+        }
+        Ok(sacks)
+    }
+
+    /// Each deletion with the last uid that it may have.
+    pub(crate) fn deletions(&self, db: &Connection) -> rusqlite::Result<Vec<(Stamp, Uid)>> {
+        let stamps = Stamp::all(db, self.row.folder.id)?;
+        let ends: Vec<Uid> = stamps.iter().skip(1).map(|next| next.uid.saturating_sub(1)).collect();
+        Ok(stamps.into_iter().zip(ends.into_iter().chain([Uid::MAX])).collect())
+    }
+
+    /// Uids that are picked, whether there are such items or not.
+    pub(crate) fn picked(&self, db: &Connection, pick: &Pick) -> rusqlite::Result<UidSet> {
+        let Origin { name, title, is_gone, .. } = &self.origin;
+        let is_below = |above: &str| name.strip_prefix(above).is_some_and(|r| r.starts_with('/'));
+        let is_from = |it: &String| it == name || it == title || *is_gone && is_below(it);
+        let all = UidSet(vec![(1, Uid::MAX)]);
+        let named = match &pick.items {
+            _ if !pick.folder.as_ref().is_none_or(is_from) => UidSet::default(),
+            Some(items) => {
+                let here = items.iter().filter(|id| id.sack == self.row.folder.id);
+                UidSet::from_uids(here.map(|id| id.uid))
+            }
+            None if self.label.kind == Kind::Replaced && !pick.replaced => UidSet::default(),
+            None => all,
+        };
+        let Some(since) = pick.since.filter(|_| !named.is_empty()) else { return Ok(named) };
+        let earlier = self.deletions(db)?.into_iter().filter(|(stamp, _)| stamp.at < since);
+        Ok(named.minus(&UidSet::from_ranges(earlier.map(|(stamp, last)| (stamp.uid, last)))))
+    }
+}
+
+/// The envelope of a body, as it was found when that was stored.
+pub(crate) fn envelope(db: &Connection, body: i64) -> rusqlite::Result<MailEnvelope> {
+    // a structure begins with it
+    let read = |row: &Row<'_>| Ok(postcard::from_bytes(row.get_ref(0)?.as_blob()?).ok());
+    let mut statement = cached(db, "SELECT bytes FROM structures WHERE body = ?")?;
+    Ok(statement.query_row([body], read).optional()?.flatten().unwrap_or_default())
+}
+
+/// What people know the message by, still encoded.
+pub(crate) fn summary(db: &Connection, body: i64) -> rusqlite::Result<Summary> {
+    let MailEnvelope { subject, from, message_id, .. } = envelope(db, body)?;
+    let sender = from.into_iter().next().map_or_else(String::new, |from| {
+        let (local, host) = (from.mailbox.unwrap_or_default(), from.host.unwrap_or_default());
+        match from.name {
+            Some(name) => format!("{} <{local}@{host}>", line(&name, 120)),
+            None => format!("{local}@{host}"),
+        }
+    });
+    Ok(Summary {
+        subject: line(&subject.unwrap_or_default(), 400),
+        sender: line(&sender, 200),
+        message_id: line(&message_id.unwrap_or_default(), 200),
+    })
+}
