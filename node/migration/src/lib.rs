@@ -1,2 +1,34 @@
 //! Moving in and out: brings what other servers and files have into mailboxes, and writes mailboxes as files.
+//!
+//! | what | where |
+//! | --- | --- |
+//! | what administrators ask for, on any node | [`Migrations`] |
+//! | who is next, on the node that does the work | [`Runner`] |
+//! | one run for one person | `run`, with `mail` and `objects` |
+//! | what was brought | `ledger` |
 #![forbid(unsafe_code)]
+
+mod control;
+pub mod entries;
+mod here;
+mod imap;
+mod ledger;
+mod mail;
+mod names;
+mod objects;
+mod origin;
+mod pace;
+mod patient;
+mod plan;
+mod progress;
+mod run;
+mod runner;
+mod tally;
+#[cfg(test)]
+mod tests;
+
+pub use control::{Error, Migrations, NewPerson};
+pub use origin::{Origin, Security, SignOn};
+pub use plan::{Person, Plan, Settings, Stage, State, stage};
+pub use progress::{Activity, Amount, FolderLine, Job, Progress, Remark, Report};
+pub use runner::Runner;

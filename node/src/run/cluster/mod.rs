@@ -41,6 +41,7 @@ use posthouse_cluster::{
 use posthouse_directory::{Directory, NodeInfo};
 use posthouse_http::SourceControl;
 use posthouse_local::{Layout, NodeConfig};
+use posthouse_migration::{Migrations, Runner};
 use posthouse_provisioning::Parts;
 use posthouse_smtp::history::History;
 use tokio::task::JoinSet;
@@ -164,6 +165,10 @@ impl Cluster {
         spawn("cluster-moves", Box::pin(moves::run(self.clone())));
         spawn("cluster-successions", Box::pin(successions::run(self.clone())));
         spawn("cluster-archive", Box::pin(archive::run(self.clone())));
+        let Parts { directory, auth, stores, node, .. } = self.parts.clone();
+        let migrations = Migrations::new(directory, auth, stores);
+        let runner = Runner::new(migrations, node, self.node.copy_rate().clone());
+        spawn("cluster-migrations", Box::pin(runner.run()));
         spawn("cluster-recovery", Box::pin(recovery::run(self.clone())));
     }
 

@@ -8,10 +8,11 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_groupware::{Calendar, files};
+use posthouse_migration::entries::ZONES;
 use posthouse_store::{FolderUse, Which};
 use uuid::Uuid;
 
-use super::{entries::ZONES, home::Home, name_of};
+use super::{home::Home, name_of};
 use crate::{Caller, Context, Problem, problem::At};
 
 /// Most bytes of objects that are put together: a busy calendar of ten years has 11 MB.

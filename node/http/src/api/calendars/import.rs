@@ -5,21 +5,18 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use axum::{Json, body::Bytes, extract::State};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use posthouse_directory::fresh_id;
-use posthouse_groupware::{Calendar, Card, Revision, files, revised};
+use posthouse_groupware::{Revision, files};
+use posthouse_migration::entries::{Entry, Unfit, revision};
 use posthouse_store::{
-    BodyHash, FolderId, FolderUse, MailboxId, Message, Object, ObjectChange, ObjectFolder, Only,
-    Refusal, Request, Response, Stores, Which,
+    BodyHash, FolderId, FolderUse, MailboxId, ObjectFolder, Only, Refusal, Request, Response,
+    Stores, Which,
 };
 use serde::Serialize;
 use tokio::{sync::Semaphore, time::Instant};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{
-    entries::{Entry, Unfit, entries},
-    home::Home,
-    name_of,
-};
+use super::{entries::entries, home::Home, name_of};
 use crate::{Caller, Context, Problem, problem::At};
 
 /// Largest file in bytes.
@@ -100,16 +97,13 @@ impl Target {
         if Instant::now() > self.until {
             return Ok(Became::Left);
         }
-        let Entry { label, text, facts, .. } = entry;
+        let label = entry.label.clone();
         let is_new = there.is_none();
         let (name, only) = match there {
             Some(there) => (there.name, there.only),
             None => (format!("{}.{}", fresh_id(), self.ending), Only::New),
         };
-        let (object, mail) = (Message(text.into()), Vec::new());
-        let folder = self.folder;
-        let change =
-            ObjectChange::Put { folder, name, object, facts, quiet: true, by: None, only, mail };
+        let change = entry.put(self.folder, name, only);
         let request = Request::ChangeObjects { mailbox: self.mailbox, change };
         Ok(match self.stores.request(request).await? {
             Response::Refused(refusal) => Became::Refused((label, reason(&refusal))),
@@ -127,16 +121,6 @@ fn reason(refusal: &Refusal) -> String {
         }
         other => other.to_string(),
     }
-}
-
-/// When an object that is stored was changed last; where it does not say so, when it was stored.
-fn revision(object: &Object) -> Revision {
-    let text = object.content.as_deref().unwrap_or_default();
-    let said = match Calendar::parse(text) {
-        Ok(calendar) => revised(calendar.items()),
-        Err(_) => Card::parse(text).ok().and_then(|card| revised([card.whole()])),
-    };
-    said.unwrap_or((i64::try_from(object.changed.0 / 1000).unwrap_or(0), 0))
 }
 
 /// What of the entries has to be stored. Counts the others.

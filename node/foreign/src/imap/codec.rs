@@ -1,0 +1,293 @@
+//! Answers of a server as values, and commands as bytes. What cannot be read of an answer is passed over: servers differ.
+
+use std::time::Duration;
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use bytes::{Bytes, BytesMut};
+use md5::{Digest as _, Md5};
+use zeroize::Zeroizing;
+
+/// Largest message.
+pub(super) const MAX_LITERAL: usize = 256 << 20;
+/// Most bytes of an answer beside its literals.
+const MAX_LINES: usize = 1 << 20;
+/// Lists that lie deeper are read as if they had no brackets.
+const MAX_DEPTH: usize = 8;
+/// Longest pause that a server can ask for.
+const MAX_PAUSE: Duration = Duration::from_secs(600);
+
+/// A piece of an answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Value {
+    Atom(Bytes),
+    /// Quoted, or a literal.
+    Text(Bytes),
+    List(Vec<Value>),
+}
+
+impl Value {
+    pub(super) fn is(&self, word: &str) -> bool {
+        matches!(self, Self::Atom(atom) if atom.eq_ignore_ascii_case(word.as_bytes()))
+    }
+
+    pub(super) fn bytes(&self) -> Option<&Bytes> {
+        match self {
+            Self::Atom(bytes) | Self::Text(bytes) => Some(bytes),
+            Self::List(_) => None,
+        }
+    }
+
+    pub(super) fn text(&self) -> Option<&str> {
+        std::str::from_utf8(self.bytes()?).ok()
+    }
+
+    pub(super) fn number<T: std::str::FromStr>(&self) -> Option<T> {
+        self.text()?.parse().ok()
+    }
+
+    pub(super) fn list(&self) -> &[Self] {
+        match self {
+            Self::List(values) => values,
+            _ => &[],
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Ok,
+    No,
+    Bad,
+    Bye,
+    Preauth,
+}
+
+/// How a command ended, or (`*`) a remark.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Status {
+    pub tag: String,
+    pub verdict: Verdict,
+    /// With its code; without control characters.
+    pub text: String,
+}
+
+impl Status {
+    fn parse(line: &[u8]) -> Option<Self> {
+        let mut words = line.trim_ascii_end().splitn(3, |byte| *byte == b' ');
+        let (tag, word) = (words.next()?, words.next().filter(|word| word.len() < 8)?);
+        let verdict = match word.to_ascii_uppercase().as_slice() {
+            b"OK" => Verdict::Ok,
+            b"NO" => Verdict::No,
+            b"BAD" => Verdict::Bad,
+            b"BYE" => Verdict::Bye,
+            b"PREAUTH" => Verdict::Preauth,
+            _ => return None,
+        };
+        let text = String::from_utf8_lossy(words.next().unwrap_or_default());
+        let most = if text.starts_with("[CAPABILITY") { 4000 } else { 300 };
+        let text = text.chars().filter(|c| !c.is_control()).take(most).collect();
+        Some(Self { tag: String::from_utf8_lossy(tag).into_owned(), verdict, text })
+    }
+
+    /// What follows this word in the code.
+    pub(super) fn code(&self, name: &str) -> Option<&str> {
+        let (code, _) = self.text.strip_prefix('[')?.split_once(']')?;
+        let (word, rest) = code.split_once(' ').unwrap_or((code, ""));
+        word.eq_ignore_ascii_case(name).then_some(rest)
+    }
+
+    pub(super) fn capabilities(&self) -> Option<Vec<String>> {
+        Some(self.code("CAPABILITY")?.split(' ').map(str::to_ascii_uppercase).collect())
+    }
+
+    /// If the server refuses for now only: how long it wants to be left alone.
+    pub(super) fn pause(&self) -> Option<Duration> {
+        let text = self.text.to_ascii_lowercase();
+        if let Some((_, rest)) = text.split_once("backoff time:") {
+            let millis = rest.split_whitespace().next().and_then(|number| number.parse().ok());
+            return Some(Duration::from_millis(millis.unwrap_or(0)).min(MAX_PAUSE));
+        }
+        let codes = ["UNAVAILABLE", "INUSE", "LIMIT", "THROTTLED", "OVERQUOTA"];
+        let words = ["but not connected", "too many simultaneous", "server unavailable"];
+        let is_passing = codes.iter().any(|code| self.code(code).is_some())
+            || words.iter().any(|words| text.contains(words));
+        (is_passing && self.verdict != Verdict::Ok).then_some(Duration::ZERO)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Answer {
+    Status(Status),
+    /// The server waits for more of a command.
+    More(Bytes),
+    /// What follows `*`.
+    Data(Vec<Value>),
+}
+
+/// Finds where answers end. Looks at each byte once, however the bytes come.
+#[derive(Default)]
+pub(super) struct Framer {
+    /// Where the present line begins; may lie beyond what has come.
+    line: usize,
+    /// Up to here it has no end.
+    searched: usize,
+    /// Bytes of the literals before it.
+    literals: usize,
+}
+
+impl Framer {
+    /// Takes the next answer out of the buffer, if it is whole.
+    pub(super) fn next(&mut self, buffer: &mut BytesMut) -> Result<Option<Answer>, &'static str> {
+        loop {
+            let Some(rest) = buffer.get(self.searched..) else { return Ok(None) };
+            let found = memchr::memchr(b'\n', rest);
+            self.searched += found.map_or(rest.len(), |at| at + 1);
+            if self.searched - self.literals > MAX_LINES {
+                return Err("the server sends a line without end");
+            }
+            if found.is_none() {
+                return Ok(None);
+            }
+            let line = buffer.get(self.line..self.searched).unwrap_or_default();
+            let is_first = self.line == 0;
+            let is_more = is_first && line.starts_with(b"+");
+            let status = if is_first && !is_more { Status::parse(line) } else { None };
+            if let Some(length) = literal(line).filter(|_| status.is_none() && !is_more) {
+                self.literals = self.literals.saturating_add(length);
+                if self.literals > MAX_LITERAL {
+                    return Err("the server sends more than 256 MB in one piece");
+                }
+                self.searched += length;
+                self.line = self.searched;
+                continue;
+            }
+            let bytes = buffer.split_to(std::mem::take(self).searched).freeze();
+            return Ok(Some(match status {
+                Some(status) => Answer::Status(status),
+                None if is_more => Answer::More(bytes.slice_ref(bytes[1..].trim_ascii())),
+                None if bytes.starts_with(b"*") => Answer::Data(values(&bytes)),
+                None => Answer::Data(Vec::new()),
+            }));
+        }
+    }
+
+    /// Bytes that are known to come yet.
+    pub(super) fn awaited(&self, buffer: &BytesMut) -> usize {
+        self.searched.saturating_sub(buffer.len())
+    }
+}
+
+/// The length that a line announces at its end.
+fn literal(line: &[u8]) -> Option<usize> {
+    let line = line.trim_ascii_end().strip_suffix(b"}")?;
+    let digits = line.iter().rev().take_while(|byte| byte.is_ascii_digit()).count();
+    let (before, digits) = line.split_at(line.len() - digits);
+    before.ends_with(b"{").then(|| std::str::from_utf8(digits).ok()?.parse().ok())?
+}
+
+fn values(bytes: &Bytes) -> Vec<Value> {
+    let (mut open, mut present, mut too_deep) = (Vec::<Vec<Value>>::new(), Vec::new(), 0);
+    let mut at = 1;
+    while let Some(rest @ [first, ..]) = bytes.get(at..) {
+        let announced = || {
+            let end = rest.iter().take(24).position(|byte| *byte == b'\n')? + 1;
+            Some((at + end, literal(&rest[..end])?))
+        };
+        match first {
+            b' ' | b'\t' | b'\r' | b'\n' => {}
+            b'(' if open.len() == MAX_DEPTH => too_deep += 1,
+            b'(' => open.push(std::mem::take(&mut present)),
+            b')' if too_deep > 0 => too_deep -= 1,
+            b')' => close(&mut open, &mut present),
+            b'"' => {
+                let (text, length) = quoted(&rest[1..]);
+                present.push(Value::Text(text.into()));
+                at += length;
+            }
+            _ => {
+                let literal = matches!(rest, [b'{', ..] | [b'~', b'{', ..]).then(announced);
+                let (from, length, make): (_, _, fn(Bytes) -> Value) = match literal.flatten() {
+                    Some((from, length)) => (from, length, Value::Text),
+                    None => {
+                        let goes_on = |byte: &&u8| !b" ()\r\n".contains(byte);
+                        (at, rest.iter().take_while(goes_on).count(), Value::Atom)
+                    }
+                };
+                at = from.saturating_add(length).min(bytes.len());
+                present.push(make(bytes.slice(from..at)));
+                continue;
+            }
+        }
+        at += 1;
+    }
+    while !open.is_empty() {
+        close(&mut open, &mut present);
+    }
+    present
+}
+
+fn close(open: &mut Vec<Vec<Value>>, present: &mut Vec<Value>) {
+    if let Some(outer) = open.pop() {
+        let list = std::mem::replace(present, outer);
+        present.push(Value::List(list));
+    }
+}
+
+/// The text up to the closing quote, and how many bytes that were with it.
+fn quoted(rest: &[u8]) -> (Vec<u8>, usize) {
+    let (mut text, mut at) = (Vec::new(), 0);
+    loop {
+        match rest.get(at..).unwrap_or_default() {
+            [] | [b'"' | b'\r' | b'\n', ..] => return (text, at + 1),
+            // a backslash as a separator, which some servers do not double
+            [b'\\', b'"', b' ', ..] if text.is_empty() => text.push(b'\\'),
+            [b'\\', byte @ (b'"' | b'\\'), ..] => {
+                text.push(*byte);
+                at += 1;
+            }
+            [byte, ..] => text.push(*byte),
+        }
+        at += 1;
+    }
+}
+
+/// A command without its tag. Each line after the first is sent when the server asks for it.
+pub(super) struct Command {
+    pub lines: Vec<Zeroizing<Vec<u8>>>,
+    /// A password of which the next challenge makes the last line.
+    pub digest_of: Option<Zeroizing<String>>,
+}
+
+impl Command {
+    pub(super) fn new(text: &str) -> Self {
+        Self { lines: vec![text.as_bytes().to_vec().into()], digest_of: None }
+    }
+
+    pub(super) fn string(mut self, text: &[u8]) -> Self {
+        let Some(line) = self.lines.last_mut() else { return self };
+        if text.iter().all(|byte| (b' '..=b'~').contains(byte)) {
+            line.extend(b" \"");
+            for byte in text {
+                line.extend(matches!(byte, b'"' | b'\\').then_some(b'\\'));
+                line.push(*byte);
+            }
+            line.push(b'"');
+        } else {
+            line.extend(format!(" {{{}}}", text.len()).bytes());
+            self.lines.push(text.to_vec().into());
+        }
+        self
+    }
+
+    pub(super) fn sasl(mechanism: &str, parts: &[&str]) -> Self {
+        let mut command = Self::new(&format!("AUTHENTICATE {mechanism}"));
+        command.lines.push(STANDARD.encode(Zeroizing::new(parts.concat())).into_bytes().into());
+        command
+    }
+}
+
+/// What Kerio Connect wants for its challenge.
+pub(super) fn digest(challenge: &[u8], password: &str) -> Vec<u8> {
+    let hash = Md5::new().chain_update(challenge).chain_update(password).finalize();
+    hash.iter().flat_map(|byte| format!("{byte:02x}").into_bytes()).collect()
+}
