@@ -2,6 +2,11 @@
 #![forbid(unsafe_code)]
 
 pub mod imap;
+pub mod charset;
+pub mod dav;
+pub mod saved;
 mod source;
+mod text;
+mod xml;
 
 pub use source::{Entry, Fetched, Flags, Folder, Listing, Problem, Role, Source, Trouble};

@@ -5,7 +5,6 @@ mod entries;
 mod export;
 mod import;
 mod publication;
-mod saved;
 
 pub(crate) use export::*;
 pub(crate) use import::*;

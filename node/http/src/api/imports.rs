@@ -139,7 +139,7 @@ pub(crate) async fn import_users(
 /// Takes any bytes as a file with users. For fuzzing.
 #[doc(hidden)]
 pub fn fuzz_table(bytes: &[u8]) {
-    if let Ok(found) = super::charset::read(bytes, None, "test") {
+    if let Ok(found) = posthouse_foreign::charset::read(bytes, None, "test") {
         let _ = Table::read(&found.text);
     }
 }

@@ -10,7 +10,6 @@ mod bounds;
 mod calendars;
 mod certificates;
 mod changes;
-mod charset;
 mod cluster;
 mod contacts;
 mod credentials;

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use posthouse_migration::entries::{Entry, Found, Unfit, Unread, contacts, objects};
 use posthouse_store::{FolderUse, ObjectFolder, ObjectKind};
 
-use super::{CalendarKind, saved::text};
+use super::CalendarKind;
 use crate::Problem;
 
 /// Most events, tasks, notes and contacts of a file.
@@ -17,7 +17,13 @@ pub(super) fn entries(
     file: &[u8],
     tld: &str,
 ) -> Result<(Vec<Entry>, Vec<Unfit>), Problem> {
-    let text = text(file, tld)?;
+    let text = posthouse_foreign::saved::text(file, tld).map_err(|error| {
+        let problem = Problem::invalid("file", error.why);
+        match error.remedy {
+            Some(remedy) => problem.remedy(remedy),
+            None => problem,
+        }
+    })?;
     let file = text.as_bytes();
     let all = match folder.purpose {
         FolderUse::Contacts => contacts(file, MAX_ENTRIES),

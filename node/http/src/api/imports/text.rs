@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use axum::{Json, body::Bytes, extract::State};
+use posthouse_foreign::charset;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
 use crate::{
     Caller, Context, Problem,
-    api::{charset, users},
+    api::users,
     problem::Params,
 };
 

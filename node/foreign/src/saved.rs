@@ -1,21 +1,34 @@
 //! Files of calendars and contacts as they were saved, by whatever program, and as they are stored: in UTF-8, with CR LF.
 
-use crate::{Problem, api::charset};
+use crate::charset;
 
 /// Bytes of lines with letters beyond ASCII that a code page is told by.
 const SAMPLE: usize = 64 << 10;
 
+/// Why a file has no text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unreadable {
+    /// What is wrong.
+    pub why: String,
+    /// What to do, if that is known.
+    pub remedy: Option<&'static str>,
+}
+
+fn unreadable(why: &str, remedy: Option<&'static str>) -> Unreadable {
+    Unreadable { why: why.to_owned(), remedy }
+}
+
 /// The text of a file. `tld`: a hint at its language.
-pub(super) fn text(file: &[u8], tld: &str) -> Result<String, Problem> {
+pub fn text(file: &[u8], tld: &str) -> Result<String, Unreadable> {
     if file.starts_with(b"PK\x03\x04") {
-        let problem = Problem::invalid("file", "this is a ZIP archive");
-        return Err(problem.remedy("Unpack it, and import the files in it one by one."));
+        let remedy = "Unpack it, and import the files in it one by one.";
+        return Err(unreadable("this is a ZIP archive", Some(remedy)));
     }
     let text = letters(file, tld)?;
     // DOS ends a file with ^Z; and what follows the last card must not become a part of it
     let text = text.trim_end_matches(['\u{1a}', '\0', '\r', '\n', ' ', '\t']);
     if text.is_empty() {
-        return Err(Problem::invalid("file", "the file is empty"));
+        return Err(unreadable("the file is empty", None));
     }
     let mut lines = String::with_capacity(text.len());
     // old Macs end lines with CR alone; in other files that is a part of a value
@@ -34,11 +47,11 @@ pub(super) fn text(file: &[u8], tld: &str) -> Result<String, Problem> {
     Ok(lines)
 }
 
-fn letters(file: &[u8], tld: &str) -> Result<String, Problem> {
+fn letters(file: &[u8], tld: &str) -> Result<String, Unreadable> {
     let read = |bytes, charset| charset::read(bytes, charset, tld);
-    let unreadable = |_| Problem::invalid("file", "this is no text file");
+    let no_text = |_| unreadable("this is no text file", None);
     if file.iter().take(16).any(|byte| *byte == 0) {
-        return Ok(read(file, None).map_err(unreadable)?.text);
+        return Ok(read(file, None).map_err(no_text)?.text);
     }
     if let Some(text) = unicode(file) {
         return Ok(text);
@@ -53,16 +66,15 @@ fn letters(file: &[u8], tld: &str) -> Result<String, Problem> {
     }
     let sample = lines().flat_map(|line| line.iter().chain(b"\n")).filter(|byte| **byte != 0);
     let sample: Vec<u8> = sample.take(SAMPLE).copied().collect();
-    let likely = read(&sample, None).map_err(unreadable)?;
+    let likely = read(&sample, None).map_err(no_text)?;
     if let Some(other) = likely.others.first() {
         let (one, other) = (likely.sample(), other.sample());
         let text = format!(
             "the file does not say how its letters were saved: it may read “{one}” or “{other}”"
         );
-        return Err(Problem::invalid("file", text)
-            .remedy("Open it in a text editor, and save it as UTF-8."));
+        return Err(unreadable(&text, Some("Open it in a text editor, and save it as UTF-8.")));
     }
-    Ok(read(file, Some(&likely.charset)).map_err(unreadable)?.text)
+    Ok(read(file, Some(&likely.charset)).map_err(no_text)?.text)
 }
 
 /// The text if it is UTF-8. Programs fold lines in the middle of a letter, and cut texts off there: that makes no code page of the rest.
@@ -157,7 +169,7 @@ mod tests {
         for (file, why) in
             [(&b"FN:Erd\xf5s\r\n"[..], "Erdős"), (b"PK\x03\x04\0\0", "ZIP"), (b"\r\n", "empty")]
         {
-            let said = serde_json::to_string(&text(file, "test").unwrap_err()).unwrap();
+            let said = text(file, "test").unwrap_err().why;
             assert!(said.contains(why), "{said}");
         }
     }

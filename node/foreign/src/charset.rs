@@ -22,12 +22,13 @@ const IBM850: &str = "ÇüéâäàåçêëèïîìÄÅÉæÆôöòûùÿÖÜø£
 
 /// The text of a file.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Reading {
-    pub(super) text: String,
+pub struct Reading {
+    /// The text.
+    pub text: String,
     /// Name of the code page.
-    pub(super) charset: String,
+    pub charset: String,
     /// Others that are as likely.
-    pub(super) others: Vec<Reading>,
+    pub others: Vec<Reading>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -67,7 +68,7 @@ impl Page {
 
 /// Reads a file. `charset` decides if it is there; `tld` is the last label of the domain, a hint at the language. The error is for an
 /// administrator.
-pub(super) fn read(bytes: &[u8], charset: Option<&str>, tld: &str) -> Result<Reading, String> {
+pub fn read(bytes: &[u8], charset: Option<&str>, tld: &str) -> Result<Reading, String> {
     if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0") {
         return Err("this is a workbook, not a table of text: save it as CSV".into());
     }
@@ -132,7 +133,7 @@ fn most_likely(bytes: &[u8], tld: &str) -> Reading {
 
 impl Reading {
     /// Words in which readings differ.
-    pub(super) fn sample(&self) -> String {
+    pub fn sample(&self) -> String {
         let ends = |c: char| c.is_whitespace() || [';', ',', '|', '"'].contains(&c);
         let words = self.text.split(ends).filter(|word| !word.is_ascii());
         let words = words.take(SAMPLES).map(|word| word.chars().take(40).collect::<String>());

@@ -1,0 +1,49 @@
+//! Small things that several formats have in common.
+
+use bytes::Bytes;
+
+/// With CRLF for every LF that stands alone.
+pub(crate) fn crlf(bytes: Bytes) -> Bytes {
+    let is_alone = |at: &usize| *at == 0 || bytes[at - 1] != b'\r';
+    let (mut whole, mut from) = (Vec::new(), 0);
+    for at in memchr::memchr_iter(b'\n', &bytes).filter(is_alone) {
+        if whole.is_empty() {
+            whole.reserve(bytes.len() + bytes.len() / 32);
+        }
+        whole.extend_from_slice(&bytes[from..at]);
+        whole.push(b'\r');
+        from = at;
+    }
+    if whole.is_empty() {
+        return bytes;
+    }
+    whole.extend_from_slice(&bytes[from..]);
+    whole.into()
+}
+
+/// Lines with their ends.
+pub(crate) fn lines(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let length = memchr::memchr(b'\n', bytes).map_or(bytes.len(), |at| at + 1);
+        let (line, rest) = bytes.split_at(length);
+        bytes = rest;
+        (length > 0).then_some(line)
+    })
+}
+
+/// With the bytes that `%XX` stand for.
+pub(crate) fn percent_decoded(text: &str) -> String {
+    let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
+    let digit = |byte: &u8| char::from(*byte).to_digit(16).and_then(|n| u8::try_from(n).ok());
+    while let [first, after @ ..] = rest {
+        rest = after;
+        match (first, after.first().and_then(digit), after.get(1).and_then(digit)) {
+            (b'%', Some(high), Some(low)) => {
+                bytes.push(high << 4 | low);
+                rest = &after[2..];
+            }
+            _ => bytes.push(*first),
+        }
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}
