@@ -4,6 +4,10 @@
 pub mod imap;
 pub mod charset;
 pub mod dav;
+pub mod files;
+#[doc(hidden)]
+pub mod fuzz;
+pub mod people;
 pub mod saved;
 mod source;
 mod text;

@@ -71,7 +71,10 @@ fn resource(response: &Element) -> Option<Resource> {
 /// `#rrggbb` of what may have two more digits for its opacity.
 pub(crate) fn colour(text: &str) -> Option<String> {
     let digits = text.strip_prefix('#')?.get(..6)?;
-    digits.bytes().all(|byte| byte.is_ascii_hexdigit()).then(|| format!("#{}", digits.to_lowercase()))
+    digits
+        .bytes()
+        .all(|byte| byte.is_ascii_hexdigit())
+        .then(|| format!("#{}", digits.to_lowercase()))
 }
 
 /// `https://host:port` in one spelling, and the path; `None` if it is no URL.

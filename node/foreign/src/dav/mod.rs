@@ -53,7 +53,9 @@ impl DavAccount {
     }
 
     fn server(&self, url: &str) -> Result<(Server, String), Trouble> {
-        let bad = || Trouble::Lasting("The URL of calendars and contacts must begin with https://".into());
+        let bad = || {
+            Trouble::Lasting("The URL of calendars and contacts must begin with https://".into())
+        };
         let (origin, path) = answer::split(url.trim()).ok_or_else(bad)?;
         // or else everybody would get the administrator's own calendars
         if !self.is_own && !Self::names_person(path) {
@@ -96,7 +98,9 @@ async fn homes(server: &Server, path: &str, is_own: bool) -> Result<Vec<String>,
         let found = server.ask("PROPFIND", path, "0", propfind(OF_FOLDERS)).await?;
         // elsewhere, some servers name the homes of who asks
         let homes = found.into_iter().next().filter(|one| one.is_principal).map(|one| one.homes);
-        return Ok(homes.filter(|homes| !homes.is_empty()).unwrap_or_else(|| vec![path.to_owned()]));
+        return Ok(homes
+            .filter(|homes| !homes.is_empty())
+            .unwrap_or_else(|| vec![path.to_owned()]));
     }
     let (mut homes, mut is_there) = (Vec::new(), false);
     let known = ["/.well-known/caldav", "/.well-known/carddav"].into_iter().filter(|_| path == "/");
@@ -115,7 +119,9 @@ async fn homes(server: &Server, path: &str, is_own: bool) -> Result<Vec<String>,
     }
     if !is_there {
         let url = server.url(path);
-        return Err(Trouble::Lasting(format!("There is no CalDAV or CardDAV at {url}: check the URL")));
+        return Err(Trouble::Lasting(format!(
+            "There is no CalDAV or CardDAV at {url}: check the URL"
+        )));
     }
     homes.sort();
     homes.dedup();
@@ -127,7 +133,13 @@ fn folder(server: &Server, found: Resource) -> Option<Folder> {
     let role = found.role.filter(|_| !found.is_shared)?;
     let path = server.path("/", &found.href).ok()?;
     let name = if found.name.is_empty() { last_name(&path) } else { found.name };
-    Some(Folder { key: server.url(&path), path: vec![name], role, subscribed: true, colour: found.colour })
+    Some(Folder {
+        key: server.url(&path),
+        path: vec![name],
+        role,
+        subscribed: true,
+        colour: found.colour,
+    })
 }
 
 impl Dav {
@@ -156,7 +168,8 @@ impl Dav {
         self.prepare()?;
         let mut listing = Listing::<Folder>::from(Vec::new());
         for (server, path) in &self.servers {
-            let mut note = |path: &str, why| listing.problems.push(Problem { what: server.url(path), why });
+            let mut note =
+                |path: &str, why| listing.problems.push(Problem { what: server.url(path), why });
             let homes = match homes(server, path, self.account.is_own).await {
                 Ok(homes) => homes,
                 Err(Trouble::Folder(why)) => {
@@ -167,7 +180,9 @@ impl Dav {
             };
             for home in homes {
                 match server.ask("PROPFIND", &home, "1", propfind(OF_FOLDERS)).await {
-                    Ok(all) => listing.found.extend(all.into_iter().filter_map(|one| folder(server, one))),
+                    Ok(all) => {
+                        listing.found.extend(all.into_iter().filter_map(|one| folder(server, one)))
+                    }
                     Err(Trouble::Folder(why)) => note(path, why),
                     Err(other) => return Err(other),
                 }
@@ -190,13 +205,18 @@ impl Dav {
         Ok(found.into_iter().filter_map(entry).collect::<Vec<_>>().into())
     }
 
-    async fn contents(&mut self, folder: &Folder, entries: &[Entry]) -> Result<Vec<Fetched>, Trouble> {
+    async fn contents(
+        &mut self,
+        folder: &Folder,
+        entries: &[Entry],
+    ) -> Result<Vec<Fetched>, Trouble> {
         let (server, path) = self.place(folder)?;
         let (report, data) = match folder.role {
             Role::Contacts => ("r:addressbook-multiget", "r:address-data"),
             _ => ("c:calendar-multiget", "c:calendar-data"),
         };
-        let hrefs: String = entries.iter().map(|one| format!("<href>{}</href>", escape(&*one.key))).collect();
+        let hrefs: String =
+            entries.iter().map(|one| format!("<href>{}</href>", escape(&*one.key))).collect();
         let body = format!(
             r#"<?xml version="1.0"?><{report} {SPACES}><prop><getetag/><{data}/></prop>{hrefs}</{report}>"#
         );
@@ -223,7 +243,10 @@ impl Source for Dav {
         Box::pin(self.collections())
     }
 
-    fn list<'a>(&'a mut self, folder: &'a Folder) -> BoxFuture<'a, Result<Listing<Entry>, Trouble>> {
+    fn list<'a>(
+        &'a mut self,
+        folder: &'a Folder,
+    ) -> BoxFuture<'a, Result<Listing<Entry>, Trouble>> {
         Box::pin(self.objects(folder))
     }
 

@@ -68,7 +68,13 @@ impl Server {
         Ok(encoded(&path, b"%/-._~!$&'()*+,;=:@?"))
     }
 
-    async fn send(&self, method: &str, href: &str, depth: &str, body: Bytes) -> Result<Response<Bytes>, Trouble> {
+    async fn send(
+        &self,
+        method: &str,
+        href: &str,
+        depth: &str,
+        body: Bytes,
+    ) -> Result<Response<Bytes>, Trouble> {
         let mut path = self.path("/", href)?;
         for _ in 0..=MAX_REDIRECTIONS {
             let request = Request::builder()
@@ -90,7 +96,11 @@ impl Server {
                     )));
                 }
                 (408 | 429 | 502..=504, _) => {
-                    return Err(Trouble::Passing(format!("{} is busy: {}", self.origin, answer.status())));
+                    return Err(Trouble::Passing(format!(
+                        "{} is busy: {}",
+                        self.origin,
+                        answer.status()
+                    )));
                 }
                 _ => return Ok(answer),
             }
@@ -99,14 +109,22 @@ impl Server {
     }
 
     /// A PROPFIND or a REPORT.
-    pub(super) async fn ask(&self, method: &str, href: &str, depth: &str, body: String) -> Result<Vec<Resource>, Trouble> {
+    pub(super) async fn ask(
+        &self,
+        method: &str,
+        href: &str,
+        depth: &str,
+        body: String,
+    ) -> Result<Vec<Resource>, Trouble> {
         let answer = self.send(method, href, depth, body.into()).await?;
         let why = match answer.status().as_u16() {
-            207 => match tokio::task::spawn_blocking(move || answer::resources(answer.body())).await {
-                Ok(Ok(found)) => return Ok(found),
-                Ok(Err(why)) => format!("The server's answer cannot be read: {why}"),
-                Err(error) => error.to_string(),
-            },
+            207 => {
+                match tokio::task::spawn_blocking(move || answer::resources(answer.body())).await {
+                    Ok(Ok(found)) => return Ok(found),
+                    Ok(Err(why)) => format!("The server's answer cannot be read: {why}"),
+                    Err(error) => error.to_string(),
+                }
+            }
             403 => format!("{} may not read this. Give the right on the old server", self.user),
             404 => "The server has nothing there. Check the URL and the person's name".to_owned(),
             _ => format!("The server answers {}", answer.status()),

@@ -25,7 +25,8 @@ async fn serve(answer: impl Fn(&str) -> (String, String) + Send + 'static) -> (S
             let request = head.split(" HTTP/").next().unwrap().to_owned();
             let (status, body) = answer(&request);
             noted.lock().unwrap().push(request);
-            let head = format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: {}", body.len());
+            let head =
+                format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: {}", body.len());
             line.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).await.unwrap();
         }
     });
@@ -57,11 +58,18 @@ const CALENDAR: &str = "<resourcetype><collection/><calendar/></resourcetype>";
 
 fn annas(request: &str) -> (String, String) {
     let home = "<calendar-home-set><href>/anna/</href></calendar-home-set>";
-    let work = format!("{CALENDAR}<displayname>R&amp;D</displayname><calendar-color>#FF2968FF</calendar-color>");
-    let tasks = format!("{CALENDAR}<supported-calendar-component-set><comp name='VTODO'/></supported-calendar-component-set>");
+    let work = format!(
+        "{CALENDAR}<displayname>R&amp;D</displayname><calendar-color>#FF2968FF</calendar-color>"
+    );
+    let tasks = format!(
+        "{CALENDAR}<supported-calendar-component-set><comp name='VTODO'/></supported-calendar-component-set>"
+    );
     match request {
         "PROPFIND /.well-known/caldav" => status("301 Moved\r\nlocation: /dav/"),
-        "PROPFIND /dav/" => said(&[("/dav/", "<current-user-principal><href>/p/anna</href></current-user-principal>")]),
+        "PROPFIND /dav/" => said(&[(
+            "/dav/",
+            "<current-user-principal><href>/p/anna</href></current-user-principal>",
+        )]),
         "PROPFIND /p/anna" => said(&[("/p/anna", home)]),
         "PROPFIND /anna/" => said(&[
             ("/anna/", "<resourcetype><collection/></resourcetype>"),
@@ -76,7 +84,9 @@ fn annas(request: &str) -> (String, String) {
             ("/anna/work/gone.ics", ""),
             ("/anna/work/broken.ics", ""),
         ]),
-        "REPORT /anna/work/" => said(&[("/anna/work/a@b.ics", "<calendar-data>A:1&#13;\nB:&lt;\n</calendar-data>")]),
+        "REPORT /anna/work/" => {
+            said(&[("/anna/work/a@b.ics", "<calendar-data>A:1&#13;\nB:&lt;\n</calendar-data>")])
+        }
         "GET /anna/work/left%20out.ics" => ("200 OK".into(), "C:1\r\n".into()),
         "GET /anna/work/broken.ics" => status("500 Broken"),
         _ => status("404 Not Found"),
@@ -87,7 +97,8 @@ fn annas(request: &str) -> (String, String) {
 async fn collections_are_found_from_the_name_of_the_server_and_read() {
     let mut source = dav(serve(annas).await.0, true);
     let folders = source.folders().await.unwrap().found;
-    let shown: Vec<_> = folders.iter().map(|f| (&*f.path[0], f.role, f.colour.as_deref())).collect();
+    let shown: Vec<_> =
+        folders.iter().map(|f| (&*f.path[0], f.role, f.colour.as_deref())).collect();
     assert_eq!(shown, [("to do", Role::Tasks, None), ("R&D", Role::Calendar, Some("#ff2968"))]);
     let entries = source.list(&folders[1]).await.unwrap().found;
     assert_eq!(entries[0].version, "\"1\"");
@@ -119,9 +130,13 @@ async fn the_password_goes_to_no_other_server() {
     for answer in [
         status(&format!("302 Found\r\nlocation: {other}/dav/")),
         status(&format!("307 Found\r\nlocation: {}/dav/", other.replace("http:", ""))),
-        said(&[("/", &format!("<calendar-home-set><href>{other}/anna/</href></calendar-home-set>"))]),
+        said(&[(
+            "/",
+            &format!("<calendar-home-set><href>{other}/anna/</href></calendar-home-set>"),
+        )]),
     ] {
-        let refused = dav(serve(move |_| answer.clone()).await.0, true).folders().await.unwrap_err();
+        let refused =
+            dav(serve(move |_| answer.clone()).await.0, true).folders().await.unwrap_err();
         assert!(matches!(&refused, Trouble::Lasting(why) if why.contains(&other)), "{refused}");
     }
     assert!(asked.lock().unwrap().is_empty());
@@ -137,6 +152,9 @@ async fn what_passes_is_told_from_what_lasts() {
     ] {
         let trouble = dav(serve(|_| status(said)).await.0, true).folders().await.unwrap_err();
         assert_eq!(matches!(trouble, Trouble::Passing(_)), passes, "{trouble}");
-        assert!(trouble.to_string().contains(word) && !trouble.to_string().contains("secret"), "{trouble}");
+        assert!(
+            trouble.to_string().contains(word) && !trouble.to_string().contains("secret"),
+            "{trouble}"
+        );
     }
 }

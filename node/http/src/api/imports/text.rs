@@ -8,11 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
-use crate::{
-    Caller, Context, Problem,
-    api::users,
-    problem::Params,
-};
+use crate::{Caller, Context, Problem, api::users, problem::Params};
 
 /// How a table was saved.
 #[derive(Deserialize, IntoParams)]

@@ -1,0 +1,129 @@
+//! Files with a line for each: `name:password:uid:gid:full name:…`, `alias: target, target` and `alias@domain target, target`.
+
+use super::{List, People, User};
+
+/// Lines without comments; one that begins with a blank goes on with the one before.
+fn logical(text: &str) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for line in
+        text.lines().filter(|line| !line.trim().is_empty() && !line.trim_start().starts_with('#'))
+    {
+        match lines.last_mut() {
+            Some(last) if line.starts_with([' ', '\t']) => last.push_str(line.trim_end()),
+            _ => lines.push(line.trim().to_owned()),
+        }
+    }
+    lines
+}
+
+fn is_name(text: &str) -> bool {
+    !text.is_empty() && !text.contains(|c: char| c.is_whitespace() || ";,|\":".contains(c))
+}
+
+/// Most lines must fit, and the first: that of a table does not.
+pub(super) fn read(text: &str) -> Option<People> {
+    let lines = logical(text);
+    let fit = |fits: fn(&str) -> bool| {
+        lines.first().is_some_and(|first| fits(first))
+            && lines.iter().filter(|line| fits(line)).count() * 4 > lines.len() * 3
+    };
+    let mut people = People::default();
+    let mut unread = Vec::new();
+    if fit(|line| user(line).is_some()) {
+        for (at, line) in lines.iter().enumerate() {
+            match user(line) {
+                Some(user) => people.users.extend(user),
+                None => unread.push(at + 1),
+            }
+        }
+    } else if fit(|line| alias(line).is_some()) {
+        for (at, line) in lines.iter().enumerate() {
+            match alias(line) {
+                Some(list) => people.lists.extend(list),
+                None => unread.push(at + 1),
+            }
+        }
+    } else {
+        return None;
+    }
+    // by their numbers: they may have passwords
+    people.notes.extend(
+        unread
+            .iter()
+            .take(20)
+            .map(|at| format!("Entry {at} of the file cannot be read and is left out.")),
+    );
+    Some(people)
+}
+
+/// `Some(None)`: an account of the system.
+fn user(line: &str) -> Option<Option<User>> {
+    let fields: Vec<&str> = line.split(':').collect();
+    let [name, password, rest @ ..] = &fields[..] else { return None };
+    let has_ids = rest.len() >= 2
+        && rest[..2].iter().all(|id| id.bytes().all(|byte| byte.is_ascii_alphanumeric()));
+    if !is_name(name)
+        || password.starts_with([' ', '\t'])
+        || !(has_ids || password.starts_with(['{', '$']))
+    {
+        return None;
+    }
+    let is_system = *password == "x"
+        && rest
+            .first()
+            .and_then(|id| id.parse().ok())
+            .is_some_and(|id: u32| !(1000..65_534).contains(&id));
+    let (scheme, typed) = password.split_once('}').unwrap_or_default();
+    let is_plain = ["{PLAIN", "{CLEAR", "{CLEARTEXT"].contains(&scheme.to_uppercase().as_str());
+    Some((!is_system).then(|| {
+        User {
+            name: name.to_lowercase(),
+            display_name: rest
+                .get(2)
+                .and_then(|gecos| gecos.split(',').next())
+                .unwrap_or_default()
+                .to_owned(),
+            password: Some(typed.to_owned()).filter(|typed| is_plain && !typed.is_empty()),
+            is_disabled: rest
+                .iter()
+                .skip(5)
+                .flat_map(|extra| extra.split(' '))
+                .any(|word| word.starts_with("nologin")),
+            ..User::default()
+        }
+    }))
+}
+
+/// `Some(None)`: a line that only says that a domain or a mailbox is there.
+fn alias(line: &str) -> Option<Option<List>> {
+    let line = line.split(" #").next().unwrap_or_default();
+    let (name, targets) = match line.split_once(':').filter(|(name, _)| is_name(name.trim_end())) {
+        Some((name, targets)) => (name.trim_end(), targets),
+        None => match line.split_once([' ', '\t']).filter(|(name, _)| is_name(name))? {
+            (name, targets) if name.contains('@') => (name, targets),
+            (domain, word)
+                if domain.trim_end_matches('.').contains('.')
+                    && is_name(word.trim())
+                    && !word.contains('@') =>
+            {
+                return Some(None);
+            }
+            _ => return None,
+        },
+    };
+    let name =
+        if name.starts_with('@') { format!("*{name}") } else { name.to_owned() }.to_lowercase();
+    // a command has blanks in it
+    let parts = targets.split(',').map(|part| part.trim().trim_matches('"')).flat_map(|part| {
+        match part.starts_with('|') {
+            true => vec![part],
+            false => part.split_whitespace().collect(),
+        }
+    });
+    let members: Vec<String> =
+        parts.map(|part| part.trim_start_matches('\\').to_lowercase()).collect();
+    if members.is_empty() {
+        return None;
+    }
+    Some((members != [name.clone()]).then(|| List { name, members, ..List::default() }))
+}
