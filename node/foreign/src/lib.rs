@@ -1,12 +1,12 @@
 //! Mail, calendars and people as other servers and their files have them. Knows nothing of ours.
 #![forbid(unsafe_code)]
 
-pub mod imap;
 pub mod charset;
 pub mod dav;
 pub mod files;
 #[doc(hidden)]
 pub mod fuzz;
+pub mod imap;
 pub mod people;
 pub mod saved;
 mod source;

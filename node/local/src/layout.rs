@@ -63,6 +63,10 @@ impl Layout {
     pub fn log(&self) -> PathBuf {
         self.data.join("log")
     }
+    /// Outlook's files while they are moved in.
+    pub fn unpacked(&self) -> PathBuf {
+        self.data.join("unpacked")
+    }
     /// The directory.
     pub fn domain(&self) -> PathBuf {
         self.data.join("domain")

@@ -5,6 +5,10 @@ use std::collections::HashSet;
 use posthouse_auth::Authenticator;
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::{AccountId, Actor, Change, ChangeError, Directory, Space};
+use posthouse_foreign::{
+    Listing,
+    files::{Owner, survey},
+};
 use posthouse_store::Stores;
 use serde::{Serialize, de::DeserializeOwned};
 use uuid::Uuid;
@@ -106,6 +110,21 @@ impl Migrations {
     /// One of them.
     pub fn plan(&self, id: Uuid) -> Result<Plan, Error> {
         Ok(shown(id, self.kept(id)?))
+    }
+
+    /// Who has files where a move reads them, as this node sees these places.
+    pub async fn owners(&self, id: Uuid) -> Result<Listing<Owner>, Error> {
+        let (plan, mut all) = (self.kept(id)?, Listing::from(Vec::new()));
+        for (origin, sealed) in plan.settings.origins.iter().zip(&plan.passwords) {
+            let crate::Origin::Files { place } = origin else { continue };
+            let failed = |why: String| Error::Conflict(format!("{place}: {why}"));
+            let opened = place.open(&self.unseal(id, sealed).unwrap_or_default());
+            let opened = opened.map_err(|error| failed(error.to_string()))?;
+            let found = survey(&*opened).await.map_err(|error| failed(error.to_string()))?;
+            all.found.extend(found.found);
+            all.problems.extend(found.problems);
+        }
+        Ok(all)
     }
 
     /// Makes a move (`id` is `None`) or changes one. `passwords`: of the administrator of each origin, in their order; `None` keeps the one

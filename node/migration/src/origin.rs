@@ -1,6 +1,13 @@
 //! Where things come from, and how that is opened for one person.
 
-use posthouse_foreign::{Source, Trouble};
+use std::path::Path;
+
+use posthouse_foreign::{
+    Source, Trouble,
+    dav::{Dav, DavAccount},
+    files::Files,
+};
+use posthouse_places::Location;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -26,6 +33,23 @@ pub enum Origin {
         /// Whose password opens the mailboxes.
         #[serde(default)]
         sign_on: SignOn,
+    },
+    /// Calendars and contacts by CalDAV and CardDAV.
+    Dav {
+        /// The server, or where a person's collections are; 4 at most. `{name}` stands for the person's name there, `{local}` and
+        /// `{domain}` for its parts.
+        urls: Vec<String>,
+        /// SHA-256 of a certificate that is trusted whoever has signed it.
+        #[serde(default)]
+        fingerprint: Option<String>,
+        /// Who signs on for everybody; the URLs must name the person then. Without one, each person's own password is used.
+        #[serde(default)]
+        administrator: Option<String>,
+    },
+    /// Files, in a folder or with a name for each person: mbox, Maildir, `.eml`, Kerio's store, PST, `.ics`, `.vcf`.
+    Files {
+        /// Where they lie. The origin's password is its secret.
+        place: Location,
     },
 }
 
@@ -87,6 +111,8 @@ pub(crate) struct Whose<'a> {
     pub own: Option<&'a str>,
     /// That of the origin's administrator.
     pub administrator: Option<&'a str>,
+    /// A folder of this node for what has to be unpacked.
+    pub scratch: &'a Path,
 }
 
 impl Origin {
@@ -94,13 +120,15 @@ impl Origin {
     pub fn address(&self) -> String {
         match self {
             Self::Imap { host, .. } => format!("imap://{host}"),
+            Self::Dav { urls, .. } => urls.join(" "),
+            Self::Files { place } => place.to_string(),
         }
     }
 
     /// Whether it is a server. Its objects are stored byte for byte, and a folder that it has no more was deleted; a file that was taken
     /// away says nothing.
     pub(crate) fn is_server(&self) -> bool {
-        matches!(self, Self::Imap { .. })
+        !matches!(self, Self::Files { .. })
     }
 
     /// What is wrong with it.
@@ -110,6 +138,11 @@ impl Origin {
                 let (port, security, fingerprint) = (*port, *security, fingerprint.as_deref());
                 Server { host, port, security, fingerprint, sign_on }.check()
             }
+            Self::Dav { urls, fingerprint, administrator } => {
+                let is_own = administrator.is_none();
+                DavAccount::check(urls, fingerprint.as_deref(), is_own)
+            }
+            Self::Files { place } => place.open("").map(drop).map_err(|error| error.what),
         }
     }
 
@@ -119,6 +152,27 @@ impl Origin {
             Self::Imap { host, port, security, fingerprint, sign_on } => {
                 let (port, security, fingerprint) = (*port, *security, fingerprint.as_deref());
                 Server { host, port, security, fingerprint, sign_on }.open(whose)
+            }
+            Self::Dav { urls, fingerprint, administrator } => {
+                let (user, password, of) = match administrator {
+                    Some(name) => (name.as_str(), whose.administrator, "the administrator's"),
+                    None => (whose.login, whose.own, "this person's"),
+                };
+                let missing =
+                    || Trouble::Lasting(format!("{of} password there is missing: enter it"));
+                Ok(Box::new(Dav::new(DavAccount {
+                    urls: urls.clone(),
+                    fingerprint: fingerprint.clone(),
+                    person: whose.login.to_owned(),
+                    user: user.to_owned(),
+                    password: password.ok_or_else(missing)?.to_owned().into(),
+                    is_own: administrator.is_none(),
+                })))
+            }
+            Self::Files { place } => {
+                let place = place.open(whose.administrator.unwrap_or_default());
+                let place = place.map_err(|error| Trouble::Lasting(error.to_string()))?;
+                Ok(Box::new(Files::new(place, whose.login, whose.scratch.to_owned())))
             }
         }
     }

@@ -40,6 +40,7 @@ pub struct Runner {
     all: Migrations,
     node: u64,
     pace: Arc<Pace>,
+    scratch: std::path::PathBuf,
     /// A second; less in tests.
     pub(crate) unit: Duration,
 }
@@ -75,7 +76,13 @@ impl Runner {
     /// For this node. What it stores counts towards `rate`.
     pub fn new(all: Migrations, node: u64, rate: CopyRate) -> Self {
         let pace = Arc::new(Pace::new(&all.stores, rate));
-        Self { all, node, pace, unit: Duration::from_secs(1) }
+        let scratch = std::env::temp_dir().join(format!("posthouse-unpacked-{node}"));
+        Self { all, node, pace, scratch, unit: Duration::from_secs(1) }
+    }
+
+    /// With this folder for files that have to be unpacked. They may be larger than the machine's memory.
+    pub fn unpacking_in(self, scratch: std::path::PathBuf) -> Self {
+        Self { scratch, ..self }
     }
 
     /// Runs until it is dropped, and its runs with it.
@@ -209,8 +216,10 @@ impl Runner {
             let administrator = self.all.unseal(task.id, sealed);
             let [own, administrator] =
                 [&own, &administrator].map(|it| it.as_ref().map(|it| it.as_str()));
-            let (source, address) =
-                (origin.open(&Whose { login, own, administrator }), origin.address());
+            let (source, address) = (
+                origin.open(&Whose { login, own, administrator, scratch: &self.scratch }),
+                origin.address(),
+            );
             let id = hash(format!("{address}\n{login}").as_bytes());
             Opened { id, address, is_server: origin.is_server(), source }
         };

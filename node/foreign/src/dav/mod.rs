@@ -47,9 +47,15 @@ pub struct DavAccount {
 }
 
 impl DavAccount {
-    /// Whether a URL differs from person to person.
-    pub fn names_person(url: &str) -> bool {
-        url.contains("{name}") || url.contains("{local}")
+    /// What is wrong with these fields of an account, whoever the person is.
+    pub fn check(urls: &[String], fingerprint: Option<&str>, is_own: bool) -> Result<(), String> {
+        if !(1..=4).contains(&urls.len()) || urls.iter().any(|url| url.len() > 1000) {
+            return Err("calendars and contacts have 1 to 4 URLs, of 1000 bytes at most".into());
+        }
+        let (person, user, password) = Default::default();
+        let (urls, fingerprint) = (urls.to_vec(), fingerprint.map(str::to_owned));
+        let account = Self { urls, fingerprint, person, user, password, is_own };
+        Dav::new(account).prepare().map_err(|trouble| trouble.to_string())
     }
 
     fn server(&self, url: &str) -> Result<(Server, String), Trouble> {
@@ -58,7 +64,7 @@ impl DavAccount {
         };
         let (origin, path) = answer::split(url.trim()).ok_or_else(bad)?;
         // or else everybody would get the administrator's own calendars
-        if !self.is_own && !Self::names_person(path) {
+        if !self.is_own && !path.contains("{name}") && !path.contains("{local}") {
             return Err(Trouble::Lasting(format!(
                 "With an administrator's sign-on the URL must name the person, as {origin}/dav/{{name}}/ does"
             )));

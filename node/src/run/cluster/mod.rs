@@ -168,7 +168,7 @@ impl Cluster {
         let Parts { directory, auth, stores, node, .. } = self.parts.clone();
         let migrations = Migrations::new(directory, auth, stores);
         let runner = Runner::new(migrations, node, self.node.copy_rate().clone());
-        spawn("cluster-migrations", Box::pin(runner.run()));
+        spawn("cluster-migrations", Box::pin(runner.unpacking_in(self.layout.unpacked()).run()));
         spawn("cluster-recovery", Box::pin(recovery::run(self.clone())));
     }
 

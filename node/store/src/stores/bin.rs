@@ -35,7 +35,9 @@ async fn run(stores: Weak<Inner>) {
         sleep.await;
         let Some(inner) = stores.upgrade() else { return };
         let now = inner.env.clock.now();
-        Stores { inner, intake: Default::default(), patience: PATIENCE, is_traced: true }.tend_bins(now).await;
+        Stores { inner, intake: Default::default(), patience: PATIENCE, is_traced: true }
+            .tend_bins(now)
+            .await;
         pause = LOOK;
     }
 }

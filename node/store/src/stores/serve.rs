@@ -27,7 +27,8 @@ impl Handler for Door {
         let (service, inner) = (self.service, self.inner.upgrade());
         Box::pin(async move {
             let inner = inner.ok_or("the node is stopping")?;
-            let stores = Stores { inner, intake: Default::default(), patience: PATIENCE, is_traced: true };
+            let stores =
+                Stores { inner, intake: Default::default(), patience: PATIENCE, is_traced: true };
             match service {
                 Service::STORE => stores.answer_call(from, &question).await,
                 Service::BODIES => stores.answer_bulk(from, &question).await,
