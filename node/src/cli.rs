@@ -24,6 +24,8 @@ mod cluster_screen;
 mod contacts;
 mod directory;
 mod imports;
+mod keeping;
+mod kept;
 mod leavers;
 mod mail;
 mod manual;
@@ -115,6 +117,12 @@ enum Command {
     /// Users.
     #[command(subcommand)]
     User(accounts::UserCommand),
+    /// Mailboxes of users who were removed: opening, giving away, erasing.
+    #[command(subcommand)]
+    Kept(kept::KeptCommand),
+    /// How long deleted items can be got back, and what is cleaned out by age.
+    #[command(subcommand)]
+    Keeping(keeping::KeepingCommand),
     /// Templates for new users.
     #[command(subcommand)]
     Template(imports::TemplateCommand),
@@ -286,6 +294,8 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
         Command::Check => selfcheck::check(&session, &data).await,
         Command::Domain(command) => accounts::domain(&session, command).await,
         Command::User(command) => accounts::user(&session, command).await,
+        Command::Kept(command) => kept::kept(&session, command).await,
+        Command::Keeping(command) => keeping::keeping(&session, command).await,
         Command::Template(command) => imports::template(&session, command).await,
         Command::Group(command) => accounts::group(&session, command).await,
         Command::Alias(command) => accounts::alias(&session, command).await,

@@ -32,7 +32,12 @@ const GROUPS: &[Column] = &[
     ("MEMBERS", "member_count"),
     ("MAPPED", "mapped"),
 ];
-const ALIASES: &[Column] = &[("ALIAS", "name"), ("DOMAIN", "domain_name"), ("TARGETS", "targets")];
+const ALIASES: &[Column] = &[
+    ("ALIAS", "name"),
+    ("DOMAIN", "domain_name"),
+    ("TARGETS", "targets"),
+    ("NOBODY HAS", "dead_targets"),
+];
 const DOMAINS: &[Column] = &[
     ("DOMAIN", "name"),
     ("PRIMARY", "primary"),
@@ -471,7 +476,11 @@ async fn add_user(session: &Session, add: AddUser) -> Result<()> {
     )
 }
 
-fn report_password(session: &Session, text: &str, password: Option<&Password>) -> Result<()> {
+pub(super) fn report_password(
+    session: &Session,
+    text: &str,
+    password: Option<&Password>,
+) -> Result<()> {
     session.done(text, &json!({ "password": password.map(Password::expose) }))?;
     match password {
         Some(password) if !session.json => {
@@ -482,7 +491,7 @@ fn report_password(session: &Session, text: &str, password: Option<&Password>) -
     Ok(())
 }
 
-fn read_password(source: &PasswordSource) -> Result<(Password, bool)> {
+pub(super) fn read_password(source: &PasswordSource) -> Result<(Password, bool)> {
     if source.generate_password {
         return Ok((Password::generate(), true));
     }
@@ -535,7 +544,16 @@ pub(super) async fn group(session: &Session, command: GroupCommand) -> Result<()
 
 pub(super) async fn alias(session: &Session, command: AliasCommand) -> Result<()> {
     match command {
-        AliasCommand::List(list) => session.list("aliases", &list, ALIASES).await,
+        AliasCommand::List(list) => {
+            let mut found = session.get(&list.path("aliases")).await?;
+            let aliases =
+                found["items"].as_array_mut().into_iter().flatten().filter(|_| !session.json);
+            for dead in aliases.filter_map(|alias| alias["dead_targets"].as_array_mut()).flatten() {
+                let removed = if dead["removed"].is_null() { "" } else { " (removed user)" };
+                *dead = json!(format!("{}{removed}", dead["address"].as_str().unwrap_or_default()));
+            }
+            session.print_list(&found, ALIASES)
+        }
         AliasCommand::Add { name, targets } => {
             let made =
                 session.post("aliases", &json!({ "name": name, "targets": targets })).await?;

@@ -50,7 +50,9 @@ fn words(name: &str, answer: &Value, with_mailbox: bool, dry_run: bool) -> Strin
         _ if dry_run && with_mailbox => {
             format!("{name} is removed, and the mailbox with it ({mailbox}).")
         }
-        _ if dry_run => format!("{name} is removed. The mailbox ({mailbox}) stays on disk."),
+        _ if dry_run => {
+            format!("{name} is removed. The mailbox ({mailbox}) is kept: posthouse kept list")
+        }
         _ => return format!("{name} was removed."),
     };
     match dry_run {

@@ -237,6 +237,10 @@ pub(super) async fn resolve(session: &Session, address: &str) -> Result<()> {
             step["found"].as_str().unwrap_or("")
         );
     }
+    for removed in answer["removed_users"].as_array().into_iter().flatten() {
+        let text = |key: &str| removed[key].as_str().unwrap_or("");
+        say!("{}: {} (posthouse kept list)", text("address"), text("why"));
+    }
     let targets: Vec<_> = answer["targets"].as_array().into_iter().flatten().collect();
     if targets.is_empty() {
         say!("Mail for {address} is refused.");

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_directory::{Account, AliasInfo, DomainId, Kind};
+use posthouse_keeping::kept::Former;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -24,6 +25,30 @@ pub(crate) struct AliasView {
     account: AccountView,
     /// Where mail goes: full addresses, or names in the domain of the alias.
     targets: Vec<String>,
+    /// Those of them that nobody has, such as users who were removed.
+    dead_targets: Vec<DeadTarget>,
+}
+
+/// An address of ours that nobody has.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct DeadTarget {
+    /// The address.
+    address: String,
+    /// What is known of it, in words.
+    why: &'static str,
+    /// The kept mailbox of the user who had it.
+    pub(super) kept_mailbox: Option<Uuid>,
+    /// When that user was removed, in milliseconds since the Unix epoch.
+    removed: Option<u64>,
+}
+
+impl DeadTarget {
+    /// `None` if somebody has the address, or the caller does not see its domain.
+    pub(super) fn of(former: &Former<'_>, caller: &Caller, address: String) -> Option<Self> {
+        let end = former.dead_end(&address).filter(|end| caller.sees(end.domain))?;
+        let (kept_mailbox, removed) = end.kept.map(|(id, at)| (id.0, at.0)).unzip();
+        Some(Self { address, why: end.words(), kept_mailbox, removed })
+    }
 }
 
 /// A page of aliases.
@@ -45,12 +70,22 @@ pub(crate) struct AliasInput {
 }
 
 impl AliasView {
-    fn of(context: &Context, account: &Account) -> Self {
+    fn one(context: &Context, caller: &Caller, account: &Account) -> Self {
+        Self::of(context, caller, &Former::new(&context.directory), account)
+    }
+
+    fn of(context: &Context, caller: &Caller, former: &Former<'_>, account: &Account) -> Self {
         let targets = match &account.kind {
             Kind::Alias(info) => info.targets.clone(),
             _ => Vec::new(),
         };
-        Self { account: AccountView::of(context, account), targets }
+        let domain = accounts::domain_name(context, account.domain);
+        let full = |target: &String| match target.contains('@') {
+            true => target.clone(),
+            false => format!("{target}@{domain}"),
+        };
+        let dead = targets.iter().filter_map(|target| DeadTarget::of(former, caller, full(target)));
+        Self { account: AccountView::of(context, account), dead_targets: dead.collect(), targets }
     }
 }
 
@@ -93,7 +128,8 @@ pub(crate) async fn list_aliases(
     Params(page): Params<Page>,
 ) -> Json<AliasPage> {
     let (found, total) = accounts::list(&context, &caller, "alias", &page);
-    let items = found.iter().map(|account| AliasView::of(&context, account)).collect();
+    let former = Former::new(&context.directory);
+    let items = found.iter().map(|one| AliasView::of(&context, &caller, &former, one)).collect();
     Json(AliasPage { items, total })
 }
 
@@ -106,7 +142,7 @@ pub(crate) async fn get_alias(
     At(id): At<Uuid>,
 ) -> Result<Json<AliasView>, Problem> {
     let account = accounts::find(&context, &caller, "alias", id)?;
-    Ok(Json(AliasView::of(&context, &account)))
+    Ok(Json(AliasView::one(&context, &caller, &account)))
 }
 
 /// Makes an alias.
@@ -121,7 +157,7 @@ pub(crate) async fn create_alias(
     let kind = kind(&context, &caller, domain, (&input, None))?;
     let account = accounts::build(&context, &caller, None, &input.account, kind)?;
     let account = accounts::put(&context, &caller, account).await?;
-    Ok((StatusCode::CREATED, Json(AliasView::of(&context, &account))))
+    Ok((StatusCode::CREATED, Json(AliasView::one(&context, &caller, &account))))
 }
 
 /// Changes an alias.
@@ -137,7 +173,7 @@ pub(crate) async fn update_alias(
     let kind = kind(&context, &caller, before.domain, (&input, Some(&before)))?;
     let account = accounts::build(&context, &caller, Some(&before), &input.account, kind)?;
     let account = accounts::replace(&context, &caller, &before, account).await?;
-    Ok(Json(AliasView::of(&context, &account)))
+    Ok(Json(AliasView::one(&context, &caller, &account)))
 }
 
 /// Removes an alias.

@@ -9,6 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_directory::{Account, AccountId, Change, Origin, State as AccountState, Succession};
+use posthouse_keeping::kept;
 use posthouse_store::{MailboxId, Quota, Refusal, Request, Response as Answer, Usage};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -23,7 +24,7 @@ use crate::{
 /// Longest folder name in bytes; see `posthouse_store`.
 const MAX_FOLDER: usize = 240;
 
-/// What becomes of the mailbox of a removed user; it is kept if nothing is said.
+/// What becomes of the mailbox of a removed user; it is kept if nothing is said: see `/kept-mailboxes`. Under a hold it can only be kept.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Removal {
@@ -66,7 +67,7 @@ pub(crate) struct SuccessorView {
 }
 
 impl SuccessorView {
-    fn new(context: &Context, succession: Succession) -> Self {
+    pub(super) fn new(context: &Context, succession: Succession) -> Self {
         let account = context.directory.account(succession.to);
         Self {
             id: succession.to.0,
@@ -83,7 +84,7 @@ impl SuccessorView {
     }
 }
 
-fn shown(context: &Context, account: &Account) -> String {
+pub(super) fn shown(context: &Context, account: &Account) -> String {
     context.directory.address_of(account).unwrap_or_else(|| account.name.clone())
 }
 
@@ -125,7 +126,8 @@ pub(crate) async fn remove_user(
         if let Some(heir) = removal.mail_to {
             let heir = accounts::find(&context, &caller, "user", heir)
                 .map_err(|problem| problem.field("mail_to"))?;
-            let found = successor(&context, &account, &heir, used).await?;
+            let found =
+                successor(&context, (account.id, &shown(&context, &account)), &heir, used).await?;
             view.successor = Some(SuccessorView::new(&context, found.clone()));
             succession = Some(found);
         }
@@ -176,6 +178,9 @@ fn check(
             "Delete the user there first. To keep somebody out at once, disable the user here.",
         ));
     }
+    if with_mailbox {
+        kept::check_not_held(&context.directory, account.id, &name)?;
+    }
     if let Some(open) = context.directory.succession(account.id).filter(|_| !with_mailbox) {
         let to = SuccessorView::new(context, open).name;
         let text = format!("{name} is being removed: the mailbox goes to {to}");
@@ -184,7 +189,8 @@ fn check(
     }
     let all = context.directory.successions();
     if let Some((whose, _)) = all.iter().find(|(_, succession)| succession.to == account.id) {
-        let whose = context.directory.account(*whose).map(|whose| shown(context, &whose));
+        let kept = context.directory.kept_mailbox(*whose).map(|kept| kept.shown(*whose));
+        let whose = context.directory.account(*whose).map(|whose| shown(context, &whose)).or(kept);
         let text = format!("{name} is about to get the mailbox of {}", whose.unwrap_or_default());
         return Err(conflict("is_successor", text).remedy("Wait until all messages are there."));
     }
@@ -202,15 +208,15 @@ async fn usage(context: &Context, account: AccountId) -> Result<(Quota, Usage), 
 
 /// What is to be done so that `heir` gets the mailbox. The quota is looked at now and not later: a mailbox that is handed over arrives
 /// whole.
-async fn successor(
+pub(super) async fn successor(
     context: &Context,
-    account: &Account,
+    (id, whose): (AccountId, &str),
     heir: &Account,
     used: Usage,
 ) -> Result<Succession, Problem> {
     let name = shown(context, heir);
     let bad = |text: String| Problem::invalid("mail_to", text);
-    if heir.id == account.id {
+    if heir.id == id {
         return Err(bad("this is the user who is removed".to_owned()));
     }
     if context.directory.succession(heir.id).is_some() {
@@ -232,21 +238,21 @@ async fn successor(
             has.items + used.items
         )));
     }
-    let folder = free_folder(context, account, heir.id).await?;
+    let folder = free_folder(context, (id, whose), heir.id).await?;
     Ok(Succession { to: heir.id, folder, messages: used.items, problem: String::new() })
 }
 
 /// `Deleted mailbox - user@domain`, or with a number if the heir has that already. A removal that goes on keeps its folder.
 async fn free_folder(
     context: &Context,
-    account: &Account,
+    (id, whose): (AccountId, &str),
     heir: AccountId,
 ) -> Result<String, Problem> {
-    let begun = context.directory.succession(account.id);
+    let begun = context.directory.succession(id);
     if let Some(begun) = begun.filter(|begun| begun.to == heir) {
         return Ok(begun.folder);
     }
-    let mut name = format!("Deleted mailbox - {}", shown(context, account).replace('/', "-"));
+    let mut name = format!("Deleted mailbox - {}", whose.replace('/', "-"));
     name.truncate(name.floor_char_boundary(MAX_FOLDER));
     let request = Request::Folders { mailbox: MailboxId(heir.0) };
     let folders = match context.stores.request(request).await? {
@@ -285,16 +291,27 @@ async fn remove(
     account: &Account,
     with_mailbox: bool,
 ) -> Result<(), Problem> {
+    if !with_mailbox {
+        return keep(context, caller, account).await;
+    }
     let mailbox = MailboxId(account.id.0);
     let store = context.stores.store_of(mailbox);
     accounts::remove(context, caller, account).await?;
-    if with_mailbox {
-        // the directory knows no more where it is
-        match context.stores.request_in(store, Request::RemoveMailbox { mailbox }).await? {
-            Answer::Refused(Refusal::NoSuchMailbox(_)) => {}
-            Answer::Refused(refusal) => return Err(refusal.into()),
-            _ => {}
-        }
+    // the directory knows no more where it is
+    match context.stores.request_in(store, Request::RemoveMailbox { mailbox }).await? {
+        Answer::Refused(Refusal::NoSuchMailbox(_)) => Ok(()),
+        Answer::Refused(refusal) => Err(refusal.into()),
+        _ => Ok(()),
     }
-    Ok(())
+}
+
+/// Removes an account and keeps its mailbox.
+pub(super) async fn keep(
+    context: &Context,
+    caller: &Caller,
+    account: &Account,
+) -> Result<(), Problem> {
+    let rights = accounts::effective_rights(context, account);
+    let change = kept::removal(&context.directory, account, rights);
+    Ok(context.directory.change(caller.actor.clone(), change).await?)
 }

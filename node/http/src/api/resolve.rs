@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State};
 use posthouse_directory::Target;
+use posthouse_keeping::kept::Former;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
+use super::aliases::DeadTarget;
 use crate::{Caller, Context, Problem, problem::Params, validate};
 
 /// What to look up.
@@ -33,6 +35,8 @@ pub(crate) struct ResolutionView {
     steps: Vec<StepView>,
     /// The limit that ended the resolution, if one did.
     limit: Option<String>,
+    /// Addresses on the way that were those of removed users whose mailboxes are kept.
+    removed_users: Vec<DeadTarget>,
 }
 
 /// One target.
@@ -76,7 +80,12 @@ pub(crate) async fn resolve_address(
     }
     let found = context.directory.resolve(&address);
     let targets: Vec<_> = found.targets.iter().map(|target| view(&context, target)).collect();
+    let former = Former::new(&context.directory);
+    let met: std::collections::BTreeSet<_> =
+        found.steps.iter().map(|step| step.address.clone()).collect();
+    let dead = met.into_iter().filter_map(|address| DeadTarget::of(&former, &caller, address));
     Ok(Json(ResolutionView {
+        removed_users: dead.filter(|dead| dead.kept_mailbox.is_some()).collect(),
         address,
         local_domain: found.local_domain,
         accepted: found.local_domain && !targets.is_empty(),

@@ -241,7 +241,11 @@ pub(crate) async fn remove_resource(
     At(id): At<Uuid>,
 ) -> Result<StatusCode, Problem> {
     let account = accounts::find_to_change(&context, &caller, "resource", id)?;
-    accounts::remove(&context, &caller, &account).await?;
+    // its bookings are kept like the mail of a user; a store that does not answer is asked later
+    match posthouse_keeping::kept::usage(&context.stores, account.id).await {
+        Ok(usage) if usage.items > 0 => super::removal::keep(&context, &caller, &account).await?,
+        _ => accounts::remove(&context, &caller, &account).await?,
+    }
     Ok(StatusCode::NO_CONTENT)
 }
 

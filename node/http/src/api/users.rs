@@ -418,6 +418,28 @@ pub(super) async fn make(
     groups: &[String],
 ) -> Result<Arc<Account>, Problem> {
     let planned = plan(context, caller, input, groups, &mut Joins::default()).await?.0;
+    let (account, kept) = settle(context, planned).await;
+    put_new(context, caller, account, kept).await
+}
+
+/// Makes a local user who has the id of a removed one, and so that one's mailbox; `more` is done in the same step.
+pub(super) async fn make_again(
+    context: &Context,
+    caller: &Caller,
+    input: UserInput,
+    id: AccountId,
+    more: Vec<Change>,
+) -> Result<Arc<Account>, Problem> {
+    let mut planned = plan(context, caller, input, &[], &mut Joins::default()).await?.0;
+    planned.account.id = id;
+    // what is left of the sessions of then must not count again
+    context.auth.sign_out(caller.actor.clone(), id).await?;
+    let (account, kept) = settle(context, planned).await;
+    accounts::put_with(context, caller, account, [kept, more].concat()).await
+}
+
+/// A new account with its password, and what is to be stored together with it.
+async fn settle(context: &Context, planned: Planned) -> (Account, Vec<Change>) {
     let Planned { mut account, join, limits, password, must_change_password } = planned;
     let mut kept = Vec::new();
     if let Some(password) = password {
@@ -426,7 +448,7 @@ pub(super) async fn make(
     }
     kept.extend(joined(context, &join, account.id));
     kept.extend(accounts::limit_mail(context, &account, limits));
-    put_new(context, caller, account, kept).await
+    (account, kept)
 }
 
 /// Makes the mailbox of a new user, then stores the account with what belongs to it.

@@ -11,6 +11,7 @@ mod failures;
 mod filling;
 mod follow;
 mod govern;
+mod keeping;
 mod leave;
 pub(super) mod messages;
 mod moves;
@@ -169,6 +170,7 @@ impl Cluster {
         let migrations = Migrations::new(directory, auth, stores);
         let runner = Runner::new(migrations, node, self.node.copy_rate().clone());
         spawn("cluster-migrations", Box::pin(runner.unpacking_in(self.layout.unpacked()).run()));
+        spawn("cluster-keeping", Box::pin(keeping::run(self.clone())));
         spawn("cluster-recovery", Box::pin(recovery::run(self.clone())));
     }
 

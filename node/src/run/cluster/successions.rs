@@ -1,4 +1,4 @@
-//! Users who are being removed: somebody else gets the mailbox, then the account goes.
+//! Users who are being removed: somebody else gets the mailbox, then the account goes. A kept mailbox is given away likewise.
 //!
 //! Where the two mailboxes are in different stores, the one that goes moves to the other's store first, as every mailbox moves. Within one
 //! store it is handed over in portions. Both may stop anywhere, and be carried on by any node: what is left to do is what the mailbox still
@@ -8,9 +8,10 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_cluster::GroupId;
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, ChangeError, ChangeRefusal, MailboxMove, MoveState, Share,
-    Space, StoreId, Succession, Update,
+    AccountId, Actor, Change, ChangeError, ChangeRefusal, KeptMailbox, MailboxMove, MoveState,
+    Share, Space, StoreId, Succession, Update,
 };
+use posthouse_keeping::kept::check_not_held;
 use posthouse_store::{MailboxId, Refusal, Request, Response};
 use tokio::sync::broadcast::error::RecvError;
 
@@ -57,8 +58,16 @@ async fn news(updates: &mut tokio::sync::broadcast::Receiver<Update>) {
 
 impl Cluster {
     async fn go_on(&self, id: AccountId, succession: Succession) {
-        let Some(account) = self.parts.directory.account(id) else { return };
-        let problem = match self.hand_mailbox_over(&account, &succession).await {
+        let account = self.parts.directory.account(id);
+        let kept = || self.parts.directory.kept_mailbox(id).map(|kept| kept.shown(id));
+        let Some(name) = account.as_ref().map(|one| one.name.clone()).or_else(kept) else {
+            // the mailbox was erased just as this was noted; the next look tries again
+            let key = id.0.as_bytes().to_vec();
+            let gone = Change::PutDocument { space: Space::Succession, key, value: None };
+            let _ = self.parts.directory.change(actor(), gone).await;
+            return;
+        };
+        let problem = match self.hand_mailbox_over(id, &name, &succession).await {
             Ok(()) => String::new(),
             Err(problem) => problem,
         };
@@ -68,12 +77,13 @@ impl Cluster {
             return;
         }
         if !problem.is_empty() {
-            tracing::warn!(target: "warning", user = account.name, "the mailbox of a removed user is not handed over: {problem}");
+            tracing::warn!(target: "warning", user = name, "the mailbox of a removed user is not handed over: {problem}");
         }
         let told = Succession { problem, ..succession };
         // not for an account that is gone
-        let same = Change::Unchanged { account: id, changed: account.changed };
-        let change = Change::All(vec![same, told.set(id)]);
+        let same =
+            account.map(|account| Change::Unchanged { account: id, changed: account.changed });
+        let change = Change::All(same.into_iter().chain([told.set(id)]).collect());
         if let Err(error) = self.parts.directory.change(actor(), change).await {
             tracing::debug!(target: "debug", %error, "the problem of a removal is not kept");
         }
@@ -82,30 +92,33 @@ impl Cluster {
     /// Does what can be done now. An error says what stands against it, in words.
     async fn hand_mailbox_over(
         &self,
-        account: &Account,
+        account: AccountId,
+        name: &str,
         succession: &Succession,
     ) -> Result<(), String> {
         let directory = &self.parts.directory;
-        let Some(home) = directory.store_of(succession.to) else {
+        let Some(home) = directory.account(succession.to).and_then(|to| directory.store_of(to.id))
+        else {
             return Err("the user who was to get the mailbox is gone; remove this one again and name somebody else".into());
         };
-        if directory.store_of(account.id) != Some(home) {
+        if directory.store_of(account) != Some(home) {
             return self.bring_to(account, succession.to, home).await;
         }
-        let (mailbox, to) = (MailboxId(account.id.0), MailboxId(succession.to.0));
+        let (mailbox, to) = (MailboxId(account.0), MailboxId(succession.to.0));
         // an administrator may name somebody else meanwhile
-        while directory.succession(account.id).as_ref() == Some(succession) {
+        while directory.succession(account).as_ref() == Some(succession) {
+            check_not_held(directory, account, name).map_err(|error| error.to_string())?;
             let request = Request::HandOver { mailbox, to, under: succession.folder.clone() };
             match self.parts.stores.request_in(GroupId(home.0), request).await {
                 Ok(Response::More(true)) => {}
                 Ok(Response::More(false)) => {
-                    self.pass_shares_on(account.id, succession.to).await?;
-                    return self.remove_account(account.id).await;
+                    self.pass_shares_on(account, succession.to).await?;
+                    return self.remove_account(account).await;
                 }
                 // the answer to the last portion was lost
                 Ok(Response::Refused(Refusal::NoSuchMailbox(gone))) if gone == mailbox => {
-                    self.pass_shares_on(account.id, succession.to).await?;
-                    return self.remove_account(account.id).await;
+                    self.pass_shares_on(account, succession.to).await?;
+                    return self.remove_account(account).await;
                 }
                 // one of the two is on its way to another store
                 Ok(Response::Refused(Refusal::Moving(_) | Refusal::Moved { .. })) => return Ok(()),
@@ -142,7 +155,11 @@ impl Cluster {
     }
 
     async fn remove_account(&self, account: AccountId) -> Result<(), String> {
-        match self.parts.directory.change(actor(), Change::RemoveAccount(account)).await {
+        let change = match self.parts.directory.kept_mailbox(account) {
+            Some(_) => KeptMailbox::forget(account),
+            None => Change::RemoveAccount(account),
+        };
+        match self.parts.directory.change(actor(), change).await {
             Ok(()) | Err(ChangeError::Refused(ChangeRefusal::NotFound(_))) => Ok(()),
             Err(error) => Err(error.to_string()),
         }
@@ -151,26 +168,25 @@ impl Cluster {
     /// Lets the mailbox move to the store of the heir, unless one of the two is moving already.
     async fn bring_to(
         &self,
-        account: &Account,
+        account: AccountId,
         heir: AccountId,
         to: StoreId,
     ) -> Result<(), String> {
         let directory = &self.parts.directory;
         let now = self.parts.env.clock.now();
         let mut moves = directory.moves();
-        moves.retain(|one| one.account == account.id || one.account == heir);
+        moves.retain(|one| one.account == account || one.account == heir);
         if moves.iter().any(|one| !one.state.is_final()) {
             return Ok(());
         }
-        let last =
-            moves.iter().filter(|one| one.account == account.id).max_by_key(|one| one.changed);
+        let last = moves.iter().filter(|one| one.account == account).max_by_key(|one| one.changed);
         if let Some(MailboxMove { state: MoveState::Failed(why), changed, .. }) = last
             && now.0 < changed.0.saturating_add(AGAIN)
         {
             return Err(format!("it does not come to the store of its new owner: {why}"));
         }
         // gone meanwhile: then there is nothing to bring
-        let Some(queued) = self.queued_move(actor(), account.id, to) else { return Ok(()) };
+        let Some(queued) = self.queued_move(actor(), account, to) else { return Ok(()) };
         directory.change(actor(), queued).await.map_err(|error| error.to_string())
     }
 }

@@ -1,0 +1,139 @@
+//! Which rule holds for a folder, and which rules may be set.
+
+use std::collections::BTreeMap;
+
+use posthouse_directory::Keeping;
+use posthouse_store::{Folder, FolderUse};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::Error;
+
+/// Most days of a rule: a hundred years.
+const MAX_DAYS: u32 = 36_500;
+/// Fewest days of the rule for all folders, so that a slip of the finger empties no mailbox.
+const MIN_DAYS_OF_ALL: u32 = 30;
+/// Most folders with a rule of their own.
+const MAX_FOLDERS: usize = 100;
+/// Longest full name of one in bytes.
+const MAX_NAME: usize = 1000;
+
+/// How long mail stays, in days. What is missing is as it is set further up; 0 switches it off.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct KeepingRules {
+    /// How long what was deleted can be got back: at most 365, 30 if nothing is set. Not for single users.
+    pub bin: Option<u32>,
+    /// After how long messages leave Junk and the folders below it.
+    pub junk: Option<u32>,
+    /// The same for Trash.
+    pub trash: Option<u32>,
+    /// The same for Sent.
+    pub sent: Option<u32>,
+    /// The same for all folders of mail without a rule of their own: at least 30.
+    pub all: Option<u32>,
+    /// The same for folders by their full names, such as `Lists/News`.
+    pub folders: BTreeMap<String, u32>,
+}
+
+impl From<Keeping> for KeepingRules {
+    fn from(Keeping { bin, junk, trash, sent, all, folders }: Keeping) -> Self {
+        Self { bin, junk, trash, sent, all, folders }
+    }
+}
+
+/// A full name as folders have it.
+fn folder_name(name: &str) -> Result<String, Error> {
+    let mut levels: Vec<&str> = name.trim().trim_matches('/').split('/').collect();
+    let is_bad = |level: &&str| level.is_empty() || level.contains(char::is_control);
+    if name.len() > MAX_NAME || levels.iter().any(is_bad) {
+        let text = "a folder is named with all its levels, such as Lists/News";
+        return Err(Error::Invalid("folders", text.into()));
+    }
+    if let Some(first) = levels.first_mut().filter(|first| first.eq_ignore_ascii_case("inbox")) {
+        *first = "INBOX";
+    }
+    Ok(levels.join("/"))
+}
+
+impl KeepingRules {
+    /// As they are stored, if they may be.
+    pub fn checked(self, is_of_user: bool) -> Result<Keeping, Error> {
+        let Self { bin, junk, trash, sent, all, folders } = self;
+        let bad = |field, text: String| Err(Error::Invalid(field, text));
+        if is_of_user && bin.is_some() {
+            return bad("bin", "how long deleted items stay is set for a whole domain".into());
+        }
+        if bin > Some(Keeping::MAX_BIN_DAYS) {
+            return bad(
+                "bin",
+                format!("deleted items stay {} days at most", Keeping::MAX_BIN_DAYS),
+            );
+        }
+        if all.is_some_and(|days| (1..MIN_DAYS_OF_ALL).contains(&days)) {
+            return bad(
+                "all",
+                format!("the rule for all folders takes at least {MIN_DAYS_OF_ALL} days"),
+            );
+        }
+        if folders.len() > MAX_FOLDERS {
+            return bad(
+                "folders",
+                format!("at most {MAX_FOLDERS} folders have a rule of their own"),
+            );
+        }
+        let named = folders.values().max().copied();
+        let each =
+            [("junk", junk), ("trash", trash), ("sent", sent), ("all", all), ("folders", named)];
+        if let Some((field, _)) = each.into_iter().find(|(_, days)| *days > Some(MAX_DAYS)) {
+            return bad(field, format!("a rule has {MAX_DAYS} days at most; 0 is never"));
+        }
+        let folders = folders.into_iter().map(|(name, days)| Ok((folder_name(&name)?, days)));
+        Ok(Keeping { bin, junk, trash, sent, all, folders: folders.collect::<Result<_, Error>>()? })
+    }
+}
+
+/// Whether any rule takes anything away.
+pub(super) fn cleans(rules: &Keeping) -> bool {
+    let special = [rules.junk, rules.trash, rules.sent, rules.all].into_iter().flatten();
+    special.chain(rules.folders.values().copied()).any(|days| days > 0)
+}
+
+/// The rules of the folders of one mailbox.
+pub(super) struct Ruled<'a> {
+    rules: &'a Keeping,
+    uses: BTreeMap<&'a str, FolderUse>,
+}
+
+/// A full name, then those of the folders above it.
+fn upwards(name: &str) -> impl Iterator<Item = &str> {
+    std::iter::successors(Some(name), |name| name.rsplit_once('/').map(|(above, _)| above))
+}
+
+impl<'a> Ruled<'a> {
+    pub(super) fn new(rules: &'a Keeping, folders: &'a [Folder]) -> Self {
+        Self { rules, uses: folders.iter().map(|one| (one.name.as_str(), one.purpose)).collect() }
+    }
+
+    /// After how many days messages leave a folder. The rule that is nearest to it counts, and a name before a use.
+    pub(super) fn days(&self, folder: &Folder) -> Option<u32> {
+        let own = |name: &str| {
+            self.rules.folders.get(name).copied().or(match self.uses.get(name) {
+                Some(FolderUse::Junk) => self.rules.junk,
+                Some(FolderUse::Trash) => self.rules.trash,
+                Some(FolderUse::Sent) => self.rules.sent,
+                _ => None,
+            })
+        };
+        upwards(&folder.name).find_map(own).or(self.rules.all).filter(|days| *days > 0)
+    }
+
+    /// Whether a folder goes once it is empty: one below Junk or Trash that is cleaned out.
+    pub(super) fn goes_empty(&self, folder: &Folder) -> bool {
+        let is_for_waste =
+            |name| matches!(self.uses.get(name), Some(FolderUse::Junk | FolderUse::Trash));
+        folder.purpose == FolderUse::None
+            && self.days(folder).is_some()
+            && upwards(&folder.name).skip(1).any(is_for_waste)
+    }
+}

@@ -1,0 +1,190 @@
+//! `posthouse keeping`: how long deleted items stay, and what is cleaned out by age.
+
+use anyhow::{Context, Result};
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use super::{
+    Session,
+    output::{Column, visible},
+    utc,
+};
+
+const FOLDERS: &[Column] =
+    &[("USER", "user"), ("FOLDER", "folder"), ("DAYS", "days"), ("MESSAGES", "messages")];
+/// The rules that are no folders by name, with what they are called.
+const RULES: [(&str, &str); 5] = [
+    ("bin", "Deleted items can be got back for"),
+    ("junk", "Junk is cleaned out after"),
+    ("trash", "Trash is cleaned out after"),
+    ("sent", "Sent is cleaned out after"),
+    ("all", "All other folders are cleaned out after"),
+];
+
+/// Whose mail; without either, that of all domains.
+#[derive(Debug, Args)]
+pub(super) struct Whose {
+    /// For the users of this domain.
+    #[arg(long, conflicts_with = "user")]
+    domain: Option<String>,
+    /// For this user.
+    #[arg(long)]
+    user: Option<String>,
+}
+
+/// Days, or `None` for what is set further up.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Days(Option<u32>);
+
+fn days(text: &str) -> Result<Days, String> {
+    match text {
+        "inherit" => Ok(Days(None)),
+        "off" => Ok(Days(Some(0))),
+        _ => {
+            text.parse().map(|days| Days(Some(days))).map_err(|_| "days, off or inherit".to_owned())
+        }
+    }
+}
+
+fn folder(text: &str) -> Result<(String, Days), String> {
+    let (name, value) = text.rsplit_once('=').ok_or("write it as NAME=DAYS")?;
+    Ok((name.to_owned(), days(value)?))
+}
+
+#[derive(Debug, Subcommand)]
+pub(super) enum KeepingCommand {
+    /// Show what holds.
+    Show(Whose),
+    /// Change some of it. Each value is a number of days, `off`, or `inherit` for what is set further up.
+    #[command(after_help = "Examples:\n  posthouse keeping set --domain example.com --bin 60\n  \
+        posthouse keeping set --domain example.com --trash 30 --junk 14 --dry-run\n  \
+        posthouse keeping set --user anna --trash off --folder Lists/News=90")]
+    Set {
+        #[command(flatten)]
+        whose: Whose,
+        /// How long what was deleted can be got back; at most 365.
+        #[arg(long, value_name = "DAYS", value_parser = days, conflicts_with = "user")]
+        bin: Option<Days>,
+        /// After how long messages leave Junk and the folders below it.
+        #[arg(long, value_name = "DAYS", value_parser = days)]
+        junk: Option<Days>,
+        /// The same for Trash.
+        #[arg(long, value_name = "DAYS", value_parser = days)]
+        trash: Option<Days>,
+        /// The same for Sent.
+        #[arg(long, value_name = "DAYS", value_parser = days)]
+        sent: Option<Days>,
+        /// The same for all folders of mail without a rule of their own; at least 30.
+        #[arg(long, value_name = "DAYS", value_parser = days)]
+        all: Option<Days>,
+        /// The same for a folder by its full name.
+        #[arg(long = "folder", value_name = "NAME=DAYS", value_parser = folder)]
+        folders: Vec<(String, Days)>,
+        /// Save nothing; say what would be cleaned out now.
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Clean out now, and wait for the end. It goes on if this command is stopped.
+    Run,
+}
+
+async fn path(session: &Session, whose: &Whose) -> Result<String> {
+    Ok(match (&whose.domain, &whose.user) {
+        (Some(name), _) => format!("domains/{}/keeping", session.id("domains", name).await?),
+        (_, Some(name)) => format!("users/{}/keeping", session.id("users", name).await?),
+        _ => "keeping".to_owned(),
+    })
+}
+
+fn words(view: &Value) -> String {
+    let line = |what: &str, own: &Value, inherited: &Value| {
+        let days = match own.as_u64().or(inherited.as_u64()) {
+            None | Some(0) => "(off)".to_owned(),
+            Some(days) => format!("{days} days"),
+        };
+        format!("{what} {days}{}", if own.is_null() { "" } else { ", set here" })
+    };
+    let (set, inherited) = (&view["set"], &view["inherited"]);
+    let mut lines = RULES.map(|(key, what)| line(what, &set[key], &inherited[key])).to_vec();
+    let (set, inherited) = (&set["folders"], &inherited["folders"]);
+    let names =
+        [set, inherited].into_iter().filter_map(Value::as_object).flat_map(|all| all.keys());
+    for name in names.collect::<std::collections::BTreeSet<_>>() {
+        let what =
+            format!("{} is cleaned out after", name.chars().map(visible).collect::<String>());
+        lines.push(line(&what, &set[name], &inherited[name]));
+    }
+    lines.join("\n")
+}
+
+fn show_preview(session: &Session, view: &Value) -> Result<()> {
+    let preview = &view["preview"];
+    let (messages, mailboxes) = (&preview["messages"], &preview["mailboxes"]);
+    say!(
+        "{}\n\nWith that, {messages} messages in {mailboxes} mailboxes would go now.",
+        words(view)
+    );
+    if preview["messages"] != 0 {
+        session.print_list(&preview["folders"], FOLDERS)?;
+    }
+    if preview["held"] != 0 {
+        say!("{} more stay because of a hold.", preview["held"]);
+    }
+    if preview["not_seen"] != 0 {
+        say!("{} mailboxes were not looked at.", preview["not_seen"]);
+    }
+    say!("Nothing was changed (--dry-run).");
+    Ok(())
+}
+
+async fn run(session: &Session) -> Result<()> {
+    let mut run = session.post("clean-out", &json!({})).await?;
+    if !session.json {
+        say!("Cleaning out …");
+    }
+    while run["asked"] == true {
+        tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+        run = session.get("clean-out").await?;
+    }
+    let at = utc(run["at"].as_u64().unwrap_or(0));
+    let mut text = format!(
+        "{at}: {} messages and {} empty folders were deleted.",
+        run["messages"], run["folders"]
+    );
+    if run["failed"] != 0 {
+        text += &format!(" {} mailboxes were left out; the log says why.", run["failed"]);
+    }
+    session.done(&text, &run)
+}
+
+pub(super) async fn keeping(session: &Session, command: KeepingCommand) -> Result<()> {
+    match command {
+        KeepingCommand::Show(whose) => {
+            let view = session.get(&path(session, &whose).await?).await?;
+            session.done(&words(&view), &view)
+        }
+        KeepingCommand::Set { whose, bin, junk, trash, sent, all, folders, dry_run } => {
+            let path = path(session, &whose).await?;
+            let mut rules = session.get(&path).await?["set"].take();
+            for ((key, _), given) in RULES.into_iter().zip([bin, junk, trash, sent, all]) {
+                if let Some(Days(days)) = given {
+                    rules[key] = json!(days);
+                }
+            }
+            let named =
+                rules["folders"].as_object_mut().context("the node's answer has no folders")?;
+            for (name, Days(days)) in folders {
+                match days {
+                    Some(days) => named.insert(name, json!(days)),
+                    None => named.remove(&name),
+                };
+            }
+            let view = session.put(&format!("{path}?dry_run={dry_run}"), &rules).await?;
+            match dry_run && !session.json {
+                true => show_preview(session, &view),
+                false => session.done(&words(&view), &view),
+            }
+        }
+        KeepingCommand::Run => run(session).await,
+    }
+}

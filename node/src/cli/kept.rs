@@ -1,0 +1,202 @@
+//! `posthouse kept`: the mailboxes of users who were removed.
+
+use anyhow::{Context, Result, bail};
+use clap::Subcommand;
+use serde_json::{Value, json};
+
+use super::{
+    Session,
+    accounts::{PasswordSource, encode, read_password, report_password},
+    cluster_screen::size,
+    output::{Column, visible},
+    utc,
+};
+
+const MAILBOXES: &[Column] = &[
+    ("MAILBOX", "mail"),
+    ("REMOVED", "removed"),
+    ("MESSAGES", "messages"),
+    ("SIZE", "bytes"),
+    ("HELD", "held"),
+    ("GOES TO", "successor.name"),
+    ("PROBLEM", "successor.problem"),
+    ("ID", "id"),
+];
+const FOLDERS: &[Column] = &[("FOLDER", "name"), ("MESSAGES", "messages"), ("SIZE", "bytes")];
+const MESSAGES: &[Column] =
+    &[("NUMBER", "uid"), ("RECEIVED", "received"), ("FROM", "from"), ("SUBJECT", "subject")];
+
+#[derive(Debug, Subcommand)]
+pub(super) enum KeptCommand {
+    /// List them.
+    List {
+        /// Only names and addresses that contain this.
+        #[arg(default_value = "")]
+        search: String,
+        /// Skip so many.
+        #[arg(long, default_value_t = 0)]
+        offset: usize,
+    },
+    /// Show the folders of one, the messages of a folder, or one message. Stands in the audit log.
+    #[command(
+        after_help = "Examples:\n  posthouse kept open anna\n  posthouse kept open anna INBOX --search invoice\n  posthouse kept open anna INBOX 17"
+    )]
+    Open {
+        /// The name or address that the user had, or the id.
+        name: String,
+        /// Full name of a folder.
+        folder: Option<String>,
+        /// Number of a message.
+        number: Option<u32>,
+        /// Only messages with this in subject, sender or recipients.
+        #[arg(long, default_value = "")]
+        search: String,
+        /// Skip so many messages.
+        #[arg(long, default_value_t = 0)]
+        offset: usize,
+    },
+    /// Give one to a user, as a folder with all folders below it.
+    Give {
+        /// The name or address that the user had, or the id.
+        name: String,
+        /// Who gets it: login name or address.
+        user: String,
+    },
+    /// Make the user again, with the mailbox as it is.
+    Revive {
+        /// The name or address that the user had, or the id.
+        name: String,
+        /// Another login name; needed where the old one is taken or not known.
+        #[arg(long = "as", value_name = "NAME")]
+        new_name: Option<String>,
+        /// Another domain; left out: the old one, or else the primary one.
+        #[arg(long)]
+        domain: Option<String>,
+        #[command(flatten)]
+        password: PasswordSource,
+    },
+    /// Erase one for good.
+    Erase {
+        /// The name or address that the user had, or the id.
+        name: String,
+        /// Really do it; without this it only says what would be erased.
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+fn text(value: &Value, key: &str) -> String {
+    value[key].as_str().unwrap_or_default().chars().map(visible).collect()
+}
+
+async fn find(session: &Session, name: &str) -> Result<Value> {
+    let found = session.get(&format!("kept-mailboxes?search={}", encode(name))).await?;
+    let is_it = |one: &&Value| {
+        ["id", "mail", "name"].iter().any(|key| text(one, key).eq_ignore_ascii_case(name))
+    };
+    let mut all = found["items"].as_array().into_iter().flatten().filter(is_it);
+    match (all.next(), all.next()) {
+        (Some(only), None) => Ok(only.clone()),
+        (None, _) => bail!("no mailbox of {name} is kept: see posthouse kept list"),
+        _ => bail!(
+            "several mailboxes of {name} are kept: give the id, as posthouse kept list shows it"
+        ),
+    }
+}
+
+/// Prints a list with times and sizes as people read them.
+fn print(session: &Session, mut list: Value, columns: &[Column]) -> Result<()> {
+    let rows = if list.is_array() { &mut list } else { &mut list["items"] };
+    for row in rows.as_array_mut().into_iter().flatten().filter(|_| !session.json) {
+        for (key, shown) in
+            [("removed", utc as fn(u64) -> String), ("received", utc), ("bytes", size)]
+        {
+            if let Some(number) = row[key].as_u64() {
+                row[key] = json!(shown(number));
+            }
+        }
+    }
+    session.print_list(&list, columns)
+}
+
+async fn open(
+    session: &Session,
+    name: &str,
+    (folder, number): (Option<String>, Option<u32>),
+    query: &str,
+) -> Result<()> {
+    let path = format!("kept-mailboxes/{}/folders", text(&find(session, name).await?, "id"));
+    let folders = session.get(&path).await?;
+    let Some(folder) = folder else { return print(session, folders, FOLDERS) };
+    let found = folders.as_array().into_iter().flatten().find(|one| one["name"] == *folder);
+    let id = &found
+        .with_context(|| format!("there is no folder {folder}: see posthouse kept open {name}"))?["id"];
+    let Some(number) = number else {
+        return print(session, session.get(&format!("{path}/{id}?{query}")).await?, MESSAGES);
+    };
+    let letter = session.get(&format!("{path}/{id}/{number}")).await?;
+    let mut lines = ["From", "To", "Subject"]
+        .map(|name| format!("{name}: {}", text(&letter, &name.to_lowercase())))
+        .to_vec();
+    let safe = |line: &str| line.replace('\t', " ").chars().map(visible).collect::<String>();
+    let names = letter["attachments"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    lines.extend(names.map(|name| format!("Attachment: {}", safe(name))));
+    lines.push(String::new());
+    lines.extend(letter["text"].as_str().unwrap_or_default().lines().map(safe));
+    session.done(&lines.join("\n"), &letter)
+}
+
+pub(super) async fn kept(session: &Session, command: KeptCommand) -> Result<()> {
+    let query = |search: &str, offset: usize| format!("search={}&offset={offset}", encode(search));
+    match command {
+        KeptCommand::List { search, offset } => {
+            let list = session.get(&format!("kept-mailboxes?{}", query(&search, offset))).await?;
+            print(session, list, MAILBOXES)
+        }
+        KeptCommand::Open { name, folder, number, search, offset } => {
+            open(session, &name, (folder, number), &query(&search, offset)).await
+        }
+        KeptCommand::Give { name, user } => {
+            let id = text(&find(session, &name).await?, "id");
+            let heir = json!({ "mail_to": session.id("users", &user).await? });
+            let given = session.post(&format!("kept-mailboxes/{id}/give"), &heir).await?;
+            let (to, folder) = (text(&given, "name"), text(&given, "folder"));
+            let done = format!(
+                "{to} gets it as the folder \"{folder}\". How far it is: posthouse kept list"
+            );
+            session.done(&done, &given)
+        }
+        KeptCommand::Revive { name, new_name, domain, password } => {
+            let kept = find(session, &name).await?;
+            let name = new_name.unwrap_or_else(|| text(&kept, "name"));
+            if name.is_empty() {
+                bail!("the name of its user is not known: give one with --as");
+            }
+            let domain = match domain {
+                Some(domain) => json!(session.id("domains", &domain).await?),
+                None => kept["domain"].clone(),
+            };
+            let (password, is_generated) = read_password(&password)?;
+            let user = json!({
+                "name": name, "domain": domain, "display_name": kept["display_name"], "password": password.expose(),
+            });
+            let made =
+                session.post(&format!("kept-mailboxes/{}/user", text(&kept, "id")), &user).await?;
+            let done = format!("{} has the mailbox.", text(&made, "mail"));
+            report_password(session, &done, is_generated.then_some(&password))
+        }
+        KeptCommand::Erase { name, yes } => {
+            let kept = find(session, &name).await?;
+            let what = format!(
+                "The mailbox of {} with {} messages",
+                text(&kept, "mail"),
+                kept["messages"]
+            );
+            if !yes {
+                bail!("{what} would be erased for good. Nothing was changed: add --yes.");
+            }
+            session.delete(&format!("kept-mailboxes/{}", text(&kept, "id"))).await?;
+            session.done(&format!("{what} is erased."), &kept)
+        }
+    }
+}
