@@ -1,6 +1,10 @@
 //! Who is next. Everything that it decides by is in the directory, so any node can go on where another has stopped.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{
+    collections::{HashMap, hash_map::Entry},
+    sync::Arc,
+    time::Duration,
+};
 
 use posthouse_cluster::{CopyRate, NodeId};
 use posthouse_directory::{AccountId, Actor, Change, Space, Update, key as setting};
@@ -9,7 +13,7 @@ use posthouse_store::MailboxId;
 use tokio::{
     sync::broadcast::error::RecvError,
     task::{AbortHandle, JoinSet},
-    time::sleep,
+    time::{Instant, sleep},
 };
 use uuid::Uuid;
 
@@ -56,15 +60,18 @@ enum Cause {
 /// One run.
 struct Task {
     id: Uuid,
-    plan: KeptPlan,
+    plan: Arc<KeptPlan>,
     account: Uuid,
     person: KeptPerson,
     cause: Cause,
     job: Job,
 }
 
+/// Who does it, for the audit log and the trail.
+const NAME: &str = "move from elsewhere";
+
 fn actor() -> Actor {
-    Actor::System("move from elsewhere".into())
+    Actor::System(NAME.into())
 }
 
 /// Differs when somebody has changed anything that a run depends on.
@@ -91,7 +98,10 @@ impl Runner {
         let mut tasks = JoinSet::new();
         // by account: one run for a mailbox at a time, whatever the plan
         let mut running = HashMap::<Uuid, (Uuid, Cause, Stage, AbortHandle)>::new();
+        // who is due, and since when that is known: looking at everybody after each run would take long for thousands
+        let mut queues = HashMap::<Uuid, (Instant, Vec<Task>)>::new();
         loop {
+            queues.retain(|_, (at, due)| !due.is_empty() && at.elapsed() < self.unit * LOOK);
             let plans: HashMap<_, _> = kept_plans(&self.all.directory).into_iter().collect();
             for (account, (id, cause, stage, task)) in &running {
                 let plan = plans.get(id).filter(|plan| self.is_ours(plan));
@@ -102,10 +112,20 @@ impl Runner {
             for (id, plan) in plans.into_iter().filter(|(_, plan)| self.is_ours(plan)) {
                 let busy = running.values().filter(|(of, ..)| *of == id).count();
                 let free = (plan.settings.at_once as usize).saturating_sub(busy);
-                let mut due = self.due(id, &plan, |account| running.contains_key(account)).await;
-                due.truncate(free);
-                for task in due {
+                let due = match queues.entry(id) {
+                    Entry::Occupied(known) => known.into_mut(),
+                    Entry::Vacant(_) if free == 0 => continue,
+                    Entry::Vacant(new) => {
+                        let due = self.due(id, &plan, |it| running.contains_key(it)).await;
+                        new.insert((Instant::now(), due))
+                    }
+                };
+                for task in due.1.drain(..free.min(due.1.len())) {
                     let (account, cause, stage) = (task.account, task.cause, task.person.stage);
+                    let is_wanted = self.holds(id, &plan, account, (cause, stage));
+                    if running.contains_key(&account) || !is_wanted || *task.plan != plan {
+                        continue;
+                    }
                     self.pace.fills(MailboxId(account), true);
                     running
                         .insert(account, (id, cause, stage, tasks.spawn(self.clone().work(task))));
@@ -170,7 +190,7 @@ impl Runner {
             let _ = all.finish(actor(), id).await;
             return Vec::new();
         }
-        let mut due = Vec::new();
+        let (mut due, shared) = (Vec::new(), Arc::new(plan.clone()));
         for (account, person) in people.into_iter().filter(|(account, _)| !is_busy(account)) {
             if all.directory.account(AccountId(account)).is_none() {
                 let _ = all.remove_people(actor(), id, &[account]).await;
@@ -199,7 +219,7 @@ impl Runner {
                 }
             };
             let since = kept.tried.map_or(0, |(at, _)| at);
-            due.push((since, Task { id, plan: plan.clone(), account, person, cause, job }));
+            due.push((since, Task { id, plan: shared.clone(), account, person, cause, job }));
         }
         due.sort_by_key(|(since, task)| (task.cause, *since));
         due.into_iter().map(|(_, task)| task).collect()
@@ -255,8 +275,8 @@ impl Runner {
                 sleep(self.unit * TELL).await;
             }
         };
-        let result =
-            tokio::select! { result = run.go(self.open(&task)) => result, () = tell => return };
+        let going = posthouse_store::Actor::server(NAME).does(run.go(self.open(&task)));
+        let result = tokio::select! { result = going => result, () = tell => return };
         kept.progress = run.tally.progress.lock().clone();
         kept.progress.failure = result.as_ref().err().map(Fault::to_string);
         if let Err(Fault::Interrupted(why)) = &result {
@@ -276,6 +296,9 @@ impl Runner {
     fn ended(&self, task: &Task, mut kept: KeptProgress, result: &Result<(), Fault>) -> Change {
         let (now, mut changes) = (self.all.now().0, Vec::new());
         kept.progress.ended = Some(now);
+        if result.is_ok() {
+            kept.progress.done = kept.progress.new;
+        }
         kept.progress.activity = if result.is_ok() { Activity::Done } else { Activity::Failed };
         if let Cause::Order(order) = task.cause {
             kept.order = Some(order);

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use posthouse_store::{Folder, FolderUse, Refusal, Request, Response};
+use posthouse_store::{BinChange, Folder, FolderUse, Refusal, Request, Response};
 
 use super::{Mail, There};
 use crate::{
@@ -84,18 +84,11 @@ impl Mail<'_> {
         // those below come first
         for ours in here.folders().await?.into_iter().rev() {
             if made.contains(&ours.id.0) && !used.contains(&ours.id.0) && ours.exists == 0 {
-                self.subscribe(&ours, false).await?;
-                let request =
-                    Request::RemoveFolder { mailbox: here.mailbox, name: ours.name.clone() };
-                match refusal(here.ask(request).await)? {
-                    Ok(_) => visit.run.tally.followed(1),
-                    Err(_) => {
-                        self.subscribe(
-                            &Folder { subscribed: false, ..ours.clone() },
-                            ours.subscribed,
-                        )
-                        .await?
-                    }
+                let change = BinChange::RemoveEmpty(ours.id);
+                let request = Request::ChangeBin { mailbox: here.mailbox, change };
+                if refusal(here.ask(request).await)?.is_ok() {
+                    refusal(self.subscribe(&ours, false).await)?.ok();
+                    visit.run.tally.followed(1);
                 }
             }
         }
