@@ -39,6 +39,8 @@ fn complaint(subject: &str, answer: &Response<Bytes>) -> Error {
     let fault = match (answer.status().as_u16(), code) {
         (507, _) => Fault::Full,
         _ if code.contains("Quota") || code.contains("StorageFull") => Fault::Full,
+        // MinIO, when its disk fills up under it
+        (500, _) if body.contains("no space left on device") => Fault::Full,
         (404, "NoSuchKey") => Fault::NotFound,
         // a bucket that is gone, or a proxy that has nothing behind it, says nothing about the file
         (404 | 408 | 429 | 500..=599, _) | (_, "RequestTimeout" | "BadDigest") => Fault::Away,
@@ -79,7 +81,9 @@ impl S3 {
         let request = request.body(body).map_err(|error| Fault::Invalid.of(error.to_string()))?;
         for pause in PAUSES {
             let answer = self.client.send(request.clone(), most).await?;
-            if !matches!(answer.status().as_u16(), 429 | 500 | 503) {
+            if !matches!(answer.status().as_u16(), 429 | 500 | 503)
+                || complaint("", &answer).fault == Fault::Full
+            {
                 return Ok(answer);
             }
             tokio::time::sleep(pause).await;

@@ -69,6 +69,9 @@ impl Smb {
         let tree = client.connect_share(&self.share).await.map_err(|error| match error.kind() {
             // not "not found": that would be said of the file
             ErrorKind::NotFound => Fault::Away.of("the server has no such share"),
+            ErrorKind::AccessDenied => Fault::Refused.of(
+                "the share is closed to this user, or demands an encryption that was not agreed on",
+            ),
             _ => judge("the share", &error),
         })?;
         Ok(Line { client, tree })

@@ -1,0 +1,110 @@
+//! Real servers of shares and buckets, each with a small disk, in namespaces that end with the test.
+
+use std::{
+    fs,
+    net::TcpStream,
+    path::{Path, PathBuf},
+    process::{Child, Command, Stdio},
+};
+
+use posthouse_places::{Fault, Location};
+use posthouse_tests::clients::wait_for;
+
+pub(crate) const SECRET: &str = "Gr\u{fc}n-und-blau-7";
+/// Tells a test that it is the one inside, and names its folder.
+const INSIDE: &str = "POSTHOUSE_PLACES_LAB";
+
+pub(crate) fn run(line: &str, folder: &Path) {
+    let status = Command::new("sh").args(["-ec", line]).current_dir(folder).status().unwrap();
+    assert!(status.success(), "{line}");
+}
+
+/// Runs the calling test once more where there is nothing but its own loopback, and there runs `test` with a folder.
+pub(crate) fn inside(test: impl AsyncFnOnce(&Path)) {
+    if let Some(lab) = std::env::var_os(INSIDE).map(PathBuf::from) {
+        run(
+            "ip link set lo up; echo '127.0.0.1 localhost s3.test backups.s3.test' >hosts; mount --bind hosts /etc/hosts",
+            &lab,
+        );
+        return tokio::runtime::Runtime::new().unwrap().block_on(test(&lab));
+    }
+    posthouse_tests::netns::possible().unwrap();
+    // here, where there is a way out
+    run("tools/need-places >/dev/null", Path::new(env!("CARGO_MANIFEST_DIR")));
+    let lab = tempfile::tempdir().unwrap();
+    let status = Command::new("setpriv")
+        .args(
+            "--pdeathsig KILL unshare --net --mount --pid --fork --kill-child --mount-proc"
+                .split(' '),
+        )
+        .arg(std::env::current_exe().unwrap())
+        .args(["--exact", std::thread::current().name().unwrap(), "--nocapture"])
+        .env(INSIDE, lab.path())
+        .status();
+    assert!(status.unwrap().success());
+    assert!(lab.path().join("hosts").exists(), "the test inside did not run");
+}
+
+pub(crate) struct Server {
+    /// `folder`, `smb`, `nfs` or `s3`.
+    pub(crate) kind: &'static str,
+    pub(crate) lab: PathBuf,
+    child: Option<Child>,
+}
+
+impl Server {
+    pub(crate) fn new(kind: &'static str, lab: &Path) -> Self {
+        // the folder is on the node's own disk too, as it is below a mount that has gone
+        let disk = "mkdir -p disk/mail held; truncate -s 96M image; mkfs.ext4 -q -m 0 -N 8000 image
+            mount -o loop image held; chmod 777 held; mount --bind held disk";
+        run(disk, lab);
+        if kind == "folder" {
+            fs::create_dir(lab.join("disk/mail")).unwrap();
+        }
+        Self { kind, lab: lab.to_owned(), child: None }
+    }
+
+    /// Starts it, and waits until it answers for this place.
+    pub(crate) async fn start(&mut self, location: &Location) {
+        if self.kind != "folder" {
+            let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("lab/place-server");
+            let mut command = Command::new("unshare");
+            command.args(["--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]);
+            command.arg(script).arg(self.kind).arg(&self.lab).env("PLACE_PASSWORD", SECRET);
+            self.child = Some(command.stdin(Stdio::null()).spawn().unwrap());
+        } else if !self.lab.join("disk/lost+found").exists() {
+            run("mount --bind held disk", &self.lab);
+        }
+        let place = location.open(SECRET).unwrap();
+        let answers = async || {
+            place.list("").await.err().is_none_or(|e| e.fault != Fault::Away).then_some(())
+        };
+        if wait_for("the server", answers).await.is_err() {
+            run("tail -n 20 *.log || :", &self.lab);
+            panic!("{:?}", place.list("").await);
+        }
+    }
+
+    /// As by a crash.
+    pub(crate) async fn stop(&mut self) {
+        let Some(mut child) = self.child.take() else { return run("umount disk", &self.lab) };
+        let first = fs::read_to_string(format!("/proc/{0}/task/{0}/children", child.id())).unwrap();
+        // the first process of a namespace takes all others along before it is waited for
+        run(&format!("kill -KILL {first}"), &self.lab);
+        child.wait().unwrap();
+        assert!(
+            [445, 2049, 9000].iter().all(|port| TcpStream::connect(("127.0.0.1", *port)).is_err())
+        );
+    }
+
+    pub(crate) fn fill(&self) {
+        run(
+            "cat /dev/zero >held/ballast 2>/dev/null || :; sync -f held; cat /dev/zero >>held/ballast 2>/dev/null || :",
+            &self.lab,
+        );
+    }
+
+    pub(crate) fn make_room(&self) {
+        run("rm held/ballast; sync -f held", &self.lab);
+    }
+}
