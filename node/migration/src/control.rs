@@ -19,6 +19,7 @@ use crate::{
     ledger::Book,
     plan::{KeptPerson, KeptPlan, kept_people, kept_person, kept_plan, kept_plans, key},
     progress::{KeptProgress, Order},
+    sharing::with_ways,
 };
 
 /// Spaces of the directory's ephemerals: a change of them is no line of the audit log.
@@ -157,7 +158,7 @@ impl Migrations {
         let first = self.stores.all().first().map_or(1, |store| store.0);
         let (state, store) = before.map_or((State::Prepared, first), |old| (old.state, old.store));
         let plan = KeptPlan { settings, state, passwords: sealed, store };
-        self.directory.change(actor, put_plan(id, &plan)).await?;
+        self.change(actor, vec![put_plan(id, &plan)]).await?;
         Ok(shown(id, plan))
     }
 
@@ -385,7 +386,7 @@ impl Migrations {
     }
 
     async fn change(&self, actor: Actor, changes: Vec<Change>) -> Result<(), Error> {
-        for portion in changes.chunks(PORTION) {
+        for portion in with_ways(&self.directory, changes).chunks(PORTION) {
             self.directory.change(actor.clone(), Change::All(portion.to_vec())).await?;
         }
         Ok(())

@@ -23,6 +23,7 @@ mod plan;
 mod progress;
 mod run;
 mod runner;
+mod sharing;
 mod tally;
 #[cfg(test)]
 mod tests;

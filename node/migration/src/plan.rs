@@ -24,6 +24,9 @@ pub struct Settings {
     /// The node that does the work: the one that has the files. Without one, the node that leads.
     #[serde(default)]
     pub node: Option<u64>,
+    /// Whether mail for who is not switched goes on to the other server of their domain.
+    #[serde(default)]
+    pub shares_domain: bool,
 }
 
 fn at_once() -> u32 {
@@ -38,7 +41,14 @@ impl Settings {
     /// With what is usual.
     pub fn new(name: &str, origins: Vec<Origin>) -> Self {
         let (at_once, every_minutes) = (at_once(), every_minutes());
-        Self { name: name.to_owned(), origins, at_once, every_minutes, node: None }
+        Self {
+            name: name.to_owned(),
+            origins,
+            at_once,
+            every_minutes,
+            node: None,
+            shares_domain: false,
+        }
     }
 }
 

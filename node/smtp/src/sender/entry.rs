@@ -1,10 +1,11 @@
 //! One entry of the spool from its first recipient to its last.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use posthouse_cluster::GroupId;
+use posthouse_directory::{Account, Target};
 use posthouse_store::{RelayRecipient, SpoolEntry, SpoolRecipient};
 
 use super::{
@@ -102,8 +103,25 @@ impl SenderContext {
             && domain.is_some_and(|domain| self.directory.elsewhere(domain.id).is_some())
             && {
                 let found = self.directory.resolve(&recipient.address);
-                found.targets.is_empty() && !found.left && found.limit.is_none()
+                (found.targets.is_empty() && !found.left && found.limit.is_none())
+                    || self.is_not_switched(&recipient.address)
             }
+    }
+
+    /// Whether this is the very address that [`Self::or_there`] gives. It is not followed again: its aliases were.
+    fn is_not_switched(&self, address: &str) -> bool {
+        let there = |user: Arc<Account>| self.directory.not_switched(user.id);
+        self.directory.holder_of(address).and_then(there).is_some_and(|there| there == address)
+    }
+
+    /// The address at the old server in place of the mailbox of somebody who is not switched yet.
+    pub(super) fn or_there(&self, target: Target) -> Target {
+        match target {
+            Target::Mailbox(user) => {
+                self.directory.not_switched(user).map_or(target, Target::Remote)
+            }
+            remote => remote,
+        }
     }
 
     /// What is passed on for somebody outside gets a sender of ours: the next host asks whether we may send for his domain.

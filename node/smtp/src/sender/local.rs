@@ -177,6 +177,8 @@ impl SenderContext {
         let (mailboxes, relay, copies) = (Vec::new(), Vec::new(), Vec::new());
         let mut route = Route { state, mailboxes, relay, copies, undecided: None, note: None };
         for target in resolution.targets {
+            // which mailboxes here get it may be settled already
+            let target = if given.notify & MAILBOX == 0 { self.or_there(target) } else { target };
             match target {
                 Target::Mailbox(account) => route.mailboxes.push(MailboxId(account.0)),
                 Target::Remote(address) if parse_remote(&address).is_some() => {

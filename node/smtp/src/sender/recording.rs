@@ -110,7 +110,7 @@ impl Work<'_> {
         let resolution = self.context.directory.resolve(sender);
         let (mut local, mut relay) = (Vec::new(), Vec::new());
         for target in resolution.targets {
-            match target {
+            match self.context.or_there(target) {
                 Target::Mailbox(account) => local.push(LocalRecipient {
                     mailbox: MailboxId(account.0),
                     address: sender.clone(),

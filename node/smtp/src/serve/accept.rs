@@ -1,6 +1,7 @@
 //! Taking responsibility for a message: one request to the store for all recipients.
 
 use std::{
+    cell::LazyCell,
     collections::{BTreeMap, BTreeSet, HashSet},
     time::Duration,
 };
@@ -29,7 +30,7 @@ use crate::{
     history::Event,
     message::{Trace, complete, has_long_line, identity, log_id, shorten, with_trace},
     outside::mark,
-    session::{Answer, Transaction, User},
+    session::{Answer, Recipient, Transaction, User},
 };
 
 /// Marks what a device has sent to outside without signing on, so that it is signed.
@@ -92,7 +93,11 @@ impl Plan {
         }
     }
 
-    fn of(transaction: &Transaction) -> Self {
+    /// `there` gives the address of a user whose copy goes to the old server.
+    fn of(
+        transaction: &Transaction,
+        there: impl Fn(AccountId, &Address) -> Option<String>,
+    ) -> Self {
         let mut plan = Self::default();
         for recipient in &transaction.recipients {
             if plan.len() > MAX_TARGETS {
@@ -108,6 +113,12 @@ impl Plan {
             };
             let alone = recipient.targets.len() == 1;
             for target in &recipient.targets {
+                if let Target::Mailbox(account) = target
+                    && let Some(address) = there(*account, &recipient.address)
+                {
+                    plan.relay(relay(address));
+                    continue;
+                }
                 match target {
                     // a report of success is owed: the spool delivers and reports in one step
                     Target::Mailbox(_) if alone && recipient.notify & SUCCESS != 0 => {
@@ -152,7 +163,8 @@ impl Context {
         if user.is_some() {
             self.ask_rooms(&mut transaction);
         }
-        let mut plan = Plan::of(&transaction);
+        self.settle_returned(&mut transaction);
+        let mut plan = self.plan(&transaction);
         self.tell_apart(&mut plan);
         let delivery = match handed {
             // the store knows a repetition
@@ -438,16 +450,45 @@ impl Context {
     /// Whether a message that would leave our domains again has come back too often.
     fn goes_in_a_circle(&self, transaction: &Transaction) -> bool {
         let mut targets = transaction.recipients.iter().flat_map(|recipient| &recipient.targets);
-        if !targets.any(|target| matches!(target, Target::Remote(_))) {
-            return false;
+        targets.any(|target| matches!(target, Target::Remote(_)))
+            && self.returns(transaction) > MAX_RETURNS
+    }
+
+    /// Who is not switched yet gets mail at the old server; but not what that server has sent back. It is kept here then, so a forward
+    /// that was set there too early makes no circle.
+    fn plan(&self, transaction: &Transaction) -> Plan {
+        let returns = LazyCell::new(|| self.returns(transaction));
+        Plan::of(transaction, |account, given| {
+            let address = self.directory.not_switched(account)?;
+            let is_own = self.directory.is_address_of(account, &given.to_string());
+            // for a group it may come back once: somebody there passes it on to one that is here
+            (*returns < if is_own { 1 } else { MAX_RETURNS }).then_some(address)
+        })
+    }
+
+    /// For a report of success the spool would resolve the address anew, and send to the old server what has come back from it.
+    fn settle_returned(&self, transaction: &mut Transaction) {
+        let is_owed = |recipient: &Recipient| match recipient.targets[..] {
+            [Target::Mailbox(only)] if recipient.notify & SUCCESS != 0 => {
+                self.directory.not_switched(only).is_some()
+            }
+            _ => false,
+        };
+        if transaction.recipients.iter().any(is_owed) && self.returns(transaction) > 0 {
+            let owed = transaction.recipients.iter_mut().filter(|recipient| is_owed(recipient));
+            owed.for_each(|recipient| recipient.notify &= !SUCCESS);
         }
+    }
+
+    /// How often a message has come through this cluster before.
+    fn returns(&self, transaction: &Transaction) -> usize {
         let header = Header::of(&transaction.message);
         let mut hosts: BTreeSet<String> =
             self.directory.nodes().into_iter().map(|node| node.host.to_lowercase()).collect();
         hosts.insert(self.host.to_lowercase());
         let ours =
             |field: &Field<'_>| taken_by(&header.text(field)).is_some_and(|by| hosts.contains(&by));
-        header.all("Received").filter(ours).count() > MAX_RETURNS
+        header.all("Received").filter(ours).count()
     }
 
     /// Delivers a message of the program itself, as it is.
@@ -455,7 +496,7 @@ impl Context {
         let delivery = DeliveryId(self.env.random.u128());
         let message = transaction.message.clone();
         let stores = self.stores.accepting(|| provenance(None, None, transaction));
-        self.deliver(&stores, transaction, Plan::of(transaction), delivery, message).await
+        self.deliver(&stores, transaction, self.plan(transaction), delivery, message).await
     }
 
     async fn deliver(

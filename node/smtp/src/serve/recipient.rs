@@ -90,7 +90,9 @@ impl Context {
             found => found?,
         };
         let limited = self.within_limits(sender, &address, &mut targets)?;
-        if let [Target::Mailbox(account)] = targets.as_slice() {
+        if let [Target::Mailbox(account)] = targets.as_slice()
+            && self.directory.not_switched(*account).is_none()
+        {
             self.check_room(*account, size).await?;
         }
         let (mut notify, original) = (rcpt.parameters.notify, rcpt.parameters.original);
