@@ -29,9 +29,11 @@ mod kept;
 mod leavers;
 mod mail;
 mod manual;
+mod migration;
 mod named;
 mod order;
 mod output;
+mod place;
 pub(crate) mod ports;
 mod recover;
 mod relay;
@@ -188,6 +190,9 @@ enum Command {
     /// The mail rules and the out-of-office reply of a user.
     #[command(subcommand)]
     Rules(mail::RulesCommand),
+    /// Move here from another server, or from files.
+    #[command(subcommand)]
+    Migration(migration::MigrationCommand),
     /// Mail that waits at another server until it is asked for (ETRN).
     #[command(subcommand)]
     Pickup(named::PickupCommand),
@@ -317,6 +322,7 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
         Command::Sender(command) => mail::sender(&session, command).await,
         Command::Rules(command) => mail::rules(&session, command).await,
         Command::Script(command) => mail::script(&session, command).await,
+        Command::Migration(command) => migration::migration(&session, command).await,
         Command::Pickup(command) => named::pickup(&session, command).await,
         Command::Network(command) => named::network(&session, command).await,
         Command::Time(command) => named::time(&session, command).await,

@@ -526,3 +526,86 @@ fn kills_under_load_lose_and_double_nothing_that_was_acknowledged() {
         assert!(lost.is_empty(), "{name} lost {lost:?}");
     }
 }
+
+/// Who got the messages with this subject at the old server.
+fn got_there(folder: &Path, subject: &str) -> Vec<String> {
+    let all =
+        captured(folder).into_iter().filter(|text| text.contains(&format!("Subject: {subject}\n")));
+    let names = |text: String| -> Vec<String> {
+        let given = text.lines().filter_map(|line| line.strip_prefix("X-Rcpt-Args: <"));
+        given.map(|rest| rest.split('@').next().unwrap().to_owned()).collect()
+    };
+    let mut names: Vec<_> = all.flat_map(names).collect();
+    names.sort();
+    names
+}
+
+#[test]
+fn both_servers_share_the_domain_until_the_last_person_is_switched() {
+    let port = remote_port();
+    let (node, _dns) = node_with_dns(&["--host-record=old.test,127.0.0.2"], port);
+    let folder = node.scratch().join("old");
+    let _old = sink("127.0.0.2", port, &folder, &[]);
+    let migration = |words: &str| node.json(format!("migration {words}").split(' ')).unwrap();
+    // nobody has a password there, so no run connects: the way of mail does not hang on them
+    migration(&format!("add old --imap 127.0.0.2:{port} --tls none"));
+    migration("people old anna bob");
+    let send = |port: &str, to: &str, more: &[&str]| {
+        let output = swaks(&node, port, &[&["--to", &format!("{to}@example.test")], more].concat());
+        assert!(output.status.success(), "{}", text(&output));
+    };
+    let from_outside = |to: &str, subject: &str| {
+        send("smtp", to, &["--from", "pal@old.test", "--h-Subject", subject])
+    };
+    // once the spool is empty, nothing more can come
+    let arrived = |subject: &str, there: &[&str], here: [usize; 3]| {
+        let is_empty = |queue: serde_json::Value| {
+            queue.get("items").unwrap_or(&queue).as_array().unwrap().is_empty()
+        };
+        wait_at(&node, "an empty queue", || {
+            is_empty(node.json(["queue", "list"]).unwrap()).then_some(())
+        });
+        assert_eq!(got_there(&folder, subject), there, "{subject}");
+        assert_eq!(["anna", "bob", "chen"].map(|user| count(&node, user)), here, "{subject}");
+    };
+    from_outside("anna", "unshared");
+    arrived("unshared", &[], [1, 0, 0]);
+
+    migration(&format!("share old example.test old.test:{port} --tls none"));
+    from_outside("anna", "own");
+    from_outside("info-desk", "alias");
+    from_outside("stays-there", "unknown");
+    let colleague =
+        ["--tlsc", "--auth", "PLAIN", "--auth-user", "admin", "--auth-password", PASSWORD];
+    send(
+        "submissions",
+        "team",
+        &[&colleague[..], &["--from", "admin@example.test", "--h-Subject", "group"]].concat(),
+    );
+    arrived("group", &["anna", "bob"], [1, 0, 1]);
+    assert_eq!(got_there(&folder, "own"), ["anna"]);
+    assert_eq!(got_there(&folder, "alias"), ["anna", "bob"]);
+    assert_eq!(got_there(&folder, "unknown"), ["stays-there"]);
+
+    // the old server forwards too early, and sends back what it got
+    let got = captured(&folder).into_iter().find(|text| text.contains("Subject: own\n")).unwrap();
+    let back = node.scratch().join("back");
+    fs::write(&back, got).unwrap();
+    send("smtp", "anna", &["--from", "pal@old.test", "--data", &format!("@{}", back.display())]);
+    arrived("own", &["anna"], [2, 0, 1]);
+
+    migration("switch old anna --no-wait");
+    from_outside("team", "one is here");
+    arrived("one is here", &["bob"], [3, 0, 2]);
+    migration("switch old anna --back");
+    from_outside("anna", "back");
+    arrived("back", &["anna"], [3, 0, 2]);
+    migration("switch old --domain example.test --no-wait");
+    from_outside("team", "all are here");
+    arrived("all are here", &[], [4, 1, 3]);
+    // nobody is left behind by a move that ends
+    migration("switch old bob --back");
+    migration("remove old");
+    from_outside("bob", "over");
+    arrived("over", &[], [4, 2, 3]);
+}

@@ -42,13 +42,7 @@ impl Server {
     /// As the API takes it. Asks for the password.
     pub(super) fn body(self) -> Result<Value> {
         let Self { host, tls, user, password_stdin, ca_file } = self;
-        let (name, port) = match host.rsplit_once(':').filter(|(name, _)| !name.contains(':')) {
-            Some((name, port)) => {
-                let port: u16 = port.parse().with_context(|| format!("{port} is no port"))?;
-                (name.to_owned(), Some(port))
-            }
-            None => (host, None),
-        };
+        let (name, port) = host_and_port(&host)?;
         let password = match &user {
             Some(user) => Some(password(user, password_stdin)?),
             None => None,
@@ -149,7 +143,7 @@ async fn path(session: &Session, whose: &Whose) -> Result<String> {
     })
 }
 
-fn password(user: &str, from_stdin: bool) -> Result<String> {
+pub(super) fn password(user: &str, from_stdin: bool) -> Result<String> {
     if from_stdin {
         let mut line = String::new();
         std::io::stdin().read_line(&mut line)?;
@@ -157,4 +151,14 @@ fn password(user: &str, from_stdin: bool) -> Result<String> {
     }
     rpassword::prompt_password(format!("Password of {user}: "))
         .context("no terminal to ask for the password: use --password-stdin")
+}
+
+/// `host`, `host:port`, `[address]:port`.
+pub(super) fn host_and_port(text: &str) -> Result<(String, Option<u16>)> {
+    match text.rsplit_once(':').filter(|(host, _)| !host.contains(':') || host.ends_with(']')) {
+        Some((host, port)) => {
+            Ok((host.to_owned(), Some(port.parse().with_context(|| format!("{port} is no port"))?)))
+        }
+        None => Ok((text.to_owned(), None)),
+    }
 }

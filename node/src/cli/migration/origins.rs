@@ -1,0 +1,103 @@
+//! Where a move takes things from, as the command line says it.
+
+use anyhow::{Context, Result};
+use clap::{ArgGroup, Args};
+use serde_json::{Value, json};
+
+use crate::cli::{
+    place::{self, PlaceSecret},
+    relay::{host_and_port, password},
+};
+
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("sign_on").requires("imap").args(["administrator", "master", "exchange", "kerio", "microsoft"])))]
+pub(in crate::cli) struct Origins {
+    /// The server that has the mail, as HOST or HOST:PORT. Without an administrator each person's own password is needed.
+    #[arg(long, value_name = "HOST")]
+    imap: Option<String>,
+    /// How the connection to it is protected.
+    #[arg(long, default_value = "tls", value_parser = ["tls", "starttls", "none"])]
+    tls: String,
+    /// SHA-256 of the certificate to trust, if it comes from no known authority. A survey shows it.
+    #[arg(long)]
+    fingerprint: Option<String>,
+    /// An administrator who may act for each person: Dovecot, Zimbra, Cyrus.
+    #[arg(long, value_name = "NAME")]
+    administrator: Option<String>,
+    /// A master user of Dovecot, who signs on as person*NAME.
+    #[arg(long, value_name = "NAME")]
+    master: Option<String>,
+    /// An account with full access to the mailboxes of Exchange.
+    #[arg(long, value_name = "DOMAIN/NAME")]
+    exchange: Option<String>,
+    /// Sign on with the master password of Kerio Connect.
+    #[arg(long)]
+    kerio: bool,
+    /// An application that is registered with Microsoft 365.
+    #[arg(long, value_name = "TENANT/APPLICATION")]
+    microsoft: Option<String>,
+    /// Where calendars or contacts are (CalDAV, CardDAV); {name} stands for a person's name there. May be repeated.
+    #[arg(long, value_name = "URL")]
+    dav: Vec<String>,
+    /// Who signs on there for all. Left out: each person's own password is needed.
+    #[arg(long, value_name = "NAME", requires = "dav")]
+    dav_administrator: Option<String>,
+    /// A place with mbox, Maildir, .eml, .pst, .ics and .vcf files or a store of Kerio Connect.
+    #[arg(long, value_name = "PLACE", long_help = place::HELP)]
+    files: Option<String>,
+    #[command(flatten)]
+    secret: PlaceSecret,
+    /// Read the passwords from standard input, a line each: that for --imap, then that for --dav.
+    #[arg(long)]
+    password_stdin: bool,
+}
+
+impl Origins {
+    fn sign_on(&self) -> Result<Value> {
+        Ok(if let Some(name) = &self.administrator {
+            json!({ "by": "administrator", "name": name })
+        } else if let Some(name) = &self.master {
+            json!({ "by": "master", "name": name, "separator": "*" })
+        } else if let Some(name) = &self.exchange {
+            json!({ "by": "exchange", "name": name })
+        } else if let Some(ids) = &self.microsoft {
+            let (tenant, client) =
+                ids.split_once('/').context("--microsoft takes two ids: TENANT/APPLICATION")?;
+            json!({ "by": "microsoft", "tenant": tenant, "client": client })
+        } else {
+            json!({ "by": if self.kerio { "kerio" } else { "own" } })
+        })
+    }
+
+    /// Origins and their passwords, as the API takes them. Asks for the passwords.
+    pub(super) fn read(&self) -> Result<(Vec<Value>, Vec<Option<String>>)> {
+        let mut all = Vec::new();
+        if let Some(server) = &self.imap {
+            let ((host, port), sign_on) = (host_and_port(server)?, self.sign_on()?);
+            let port = port.unwrap_or(if self.tls == "tls" { 993 } else { 143 });
+            let whose = (sign_on["by"] != "own").then(|| format!("the administrator of {host}"));
+            let origin = json!({
+                "kind": "imap", "host": host, "port": port, "security": self.tls,
+                "fingerprint": self.fingerprint, "sign_on": sign_on,
+            });
+            all.push((origin, whose));
+        }
+        if !self.dav.is_empty() {
+            let origin = json!({
+                "kind": "dav", "urls": self.dav, "fingerprint": self.fingerprint,
+                "administrator": self.dav_administrator,
+            });
+            all.push((origin, self.dav_administrator.clone()));
+        }
+        let ask = |(origin, whose): (Value, Option<String>)| {
+            Ok((origin, whose.map(|whose| password(&whose, self.password_stdin)).transpose()?))
+        };
+        let mut all = all.into_iter().map(ask).collect::<Result<Vec<_>>>()?;
+        if let Some(files) = &self.files {
+            let place = place::location(files)?;
+            let secret = self.secret.of(&place)?.to_string();
+            all.push((json!({ "kind": "files", "place": place }), Some(secret)));
+        }
+        Ok(all.into_iter().unzip())
+    }
+}

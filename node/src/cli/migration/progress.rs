@@ -1,0 +1,132 @@
+//! How far the people of a move are.
+
+use std::{
+    io::IsTerminal,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Result, bail};
+use serde_json::{Value, json};
+
+use super::{items, text};
+use crate::cli::{
+    Session,
+    output::{Column, visible},
+};
+
+const PEOPLE: &[Column] = &[
+    ("USER", "address"),
+    ("NAME THERE", "login"),
+    ("STAGE", "stage"),
+    ("RUN", "progress.job"),
+    ("STATE", "progress.activity"),
+    ("MESSAGES", "progress.found.messages"),
+    ("NEW", "progress.new.messages"),
+    ("BROUGHT", "progress.brought.messages"),
+    ("OBJECTS", "progress.found.objects"),
+    ("PROBLEMS", "progress.problems"),
+];
+const FOLDERS: &[Column] = &[
+    ("FOLDER THERE", "there"),
+    ("HERE", "here"),
+    ("MESSAGES", "found.messages"),
+    ("NEW", "new.messages"),
+    ("OBJECTS", "found.objects"),
+];
+/// Between two looks, and between two lines where there is no terminal to write over.
+const LOOK: Duration = Duration::from_millis(300);
+const LINE: Duration = Duration::from_secs(30);
+
+/// A text that another server wrote.
+pub(super) fn harmless(value: &Value) -> String {
+    text(value).chars().map(visible).collect()
+}
+
+fn sum(people: &[Value], pointer: &str) -> u64 {
+    people.iter().filter_map(|one| one["progress"].pointer(pointer)?.as_u64()).sum()
+}
+
+pub(super) fn print(session: &Session, all: &Value) -> Result<()> {
+    session.print_list(all, PEOPLE)?;
+    if session.json {
+        return Ok(());
+    }
+    for one in items(all).iter().filter(|one| one["progress"]["failure"].is_string()) {
+        say!("{}: {}", harmless(&one["address"]), harmless(&one["progress"]["failure"]));
+    }
+    if sum(items(all), "/problems") > 0 {
+        say!("`posthouse migration report MOVE USER` says what did not come, and why.");
+    }
+    if items(all).iter().any(|one| one["progress"]["seconds"].is_u64()) {
+        let minutes = sum(items(all), "/seconds").div_ceil(60);
+        say!("One after the other, fetching what is new would take about {minutes} min.");
+    }
+    Ok(())
+}
+
+pub(super) fn report(session: &Session, report: &Value) -> Result<()> {
+    if session.json {
+        return session.print_object(report);
+    }
+    session.print_list(&report["folders"], FOLDERS)?;
+    for remark in report["remarks"].as_array().into_iter().flatten() {
+        let kind = if remark["is_missing"] == true { "Missing" } else { "Note" };
+        let [folder, what, why] = ["folder", "what", "why"].map(|key| harmless(&remark[key]));
+        say!("{kind}: {folder}: {what}: {why}");
+    }
+    if let Some(more) = report["more"].as_u64().filter(|more| *more > 0) {
+        say!("And {more} more.");
+    }
+    Ok(())
+}
+
+/// Waits until the runs of these people are over, or with `last` until they are switched. The node does the work: ending this
+/// ends only the waiting.
+pub(super) async fn follow(
+    session: &Session,
+    path: &str,
+    is_meant: impl Fn(&Value) -> bool,
+    last: bool,
+) -> Result<()> {
+    let (began, mut said) = (Instant::now(), Instant::now());
+    let is_terminal = std::io::stderr().is_terminal();
+    let mut first: Option<Vec<Value>> = None;
+    let people = loop {
+        let all = session.get(&format!("{path}/people")).await?;
+        let people: Vec<Value> = items(&all).iter().filter(|one| is_meant(one)).cloned().collect();
+        let first = first.get_or_insert_with(|| people.clone());
+        // a failure from before is not that of the last run
+        let is_old = |one: &Value| began.elapsed() < LINE && first.contains(one);
+        let is_busy = |one: &&Value| match text(&one["progress"]["activity"]) {
+            "waiting" | "working" => true,
+            "failed" | "stopped" if !is_old(one) => false,
+            _ => last && one["stage"] == "switching",
+        };
+        let busy = people.iter().filter(is_busy).count();
+        if busy == 0 {
+            break people;
+        }
+        let (done, new) = (sum(&people, "/done/messages"), sum(&people, "/new/messages"));
+        let line = format!(
+            "{} of {} people, {done} of {new} messages so far",
+            people.len() - busy,
+            people.len()
+        );
+        if is_terminal {
+            eprint!("\r{line} (Ctrl-C ends only the waiting) ");
+        } else if said.elapsed() > LINE {
+            eprintln!("{line}");
+            said = Instant::now();
+        }
+        tokio::time::sleep(LOOK).await;
+    };
+    if is_terminal {
+        eprintln!();
+    }
+    let failed = people.iter().filter(|one| one["progress"]["activity"] != "done").count();
+    print(session, &json!({ "items": people }))?;
+    if failed > 0 {
+        bail!("the run did not come to its end for {failed} of {} people", people.len());
+    }
+    Ok(())
+}
