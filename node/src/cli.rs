@@ -17,6 +17,7 @@ mod accounts;
 mod appearance;
 mod auth;
 mod backup;
+mod bin;
 mod calendars;
 mod certificate;
 mod cluster;
@@ -140,6 +141,9 @@ enum Command {
     /// Calendars, lists of tasks, notebooks and address books of users: import, export, publishing.
     #[command(subcommand)]
     Calendar(calendars::CalendarCommand),
+    /// What was deleted in a mailbox: look at it, get it back, see who did it.
+    #[command(subcommand)]
+    Bin(bin::BinCommand),
     /// Who sees folders of somebody else: mail, calendars, address books.
     #[command(subcommand)]
     Folder(sharing::FolderCommand),
@@ -306,6 +310,7 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
         Command::Alias(command) => accounts::alias(&session, command).await,
         Command::Contact(command) => contacts::contact(&session, command).await,
         Command::Calendar(command) => calendars::calendar(&session, command).await,
+        Command::Bin(command) => bin::bin(&session, command).await,
         Command::Folder(command) => sharing::folder(&session, command).await,
         Command::Deputy(command) => sharing::deputy(&session, command).await,
         Command::SharedMailbox(command) => sharing::shared_mailbox(&session, command).await,

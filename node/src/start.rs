@@ -218,6 +218,12 @@ impl Locate for Places {
     fn is_lost(&self, store: GroupId) -> bool {
         self.0.stores().iter().any(|info| info.id.0 == store.0 && info.replicas.is_empty())
     }
+
+    fn keeping(&self, mailbox: MailboxId) -> posthouse_store::Keep {
+        let owner = AccountId(mailbox.0);
+        let held = posthouse_archive::Held::of(&self.0, owner).any();
+        posthouse_store::Keep { days: self.0.bin_days(owner), held }
+    }
 }
 
 /// Opens a node during set-up, when its host name is known; the second call gets what the first opened.

@@ -170,12 +170,36 @@ pub(crate) async fn enforce(
     let (mut parts, body) = request.into_parts();
     match admit(&context, &parts).await {
         Ok(caller) => {
+            let account = caller.as_ref().and_then(|caller| caller.account.as_deref());
+            let peer = parts.extensions.get::<Peer>();
+            let actor = actor(&context, account, "API", (peer, &parts.headers));
             if let Some(caller) = caller {
                 parts.extensions.insert(caller);
             }
-            next.run(Request::from_parts(parts, body)).await
+            actor.does(next.run(Request::from_parts(parts, body))).await
         }
         Err(problem) => problem.into_response(),
+    }
+}
+
+/// Who stands in the trail for what a request moves or deletes. Without an account only the command line gets that far.
+pub(crate) fn actor(
+    context: &Context,
+    account: Option<&Account>,
+    protocol: &str,
+    (peer, headers): (Option<&Peer>, &HeaderMap),
+) -> posthouse_store::Actor {
+    let name = |account: &Account| {
+        context.directory.address_of(account).unwrap_or_else(|| account.name.clone())
+    };
+    let program = headers.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
+    posthouse_store::Actor {
+        account: account.map(|account| posthouse_store::MailboxId(account.id.0)),
+        name: account.map_or_else(|| "command line".to_owned(), name),
+        protocol: protocol.to_owned(),
+        program: program.unwrap_or_default().to_owned(),
+        address: peer.map(|peer| peer.address().to_string()).unwrap_or_default(),
+        onward: None,
     }
 }
 

@@ -61,7 +61,11 @@ async fn identify(
         };
         let limit = context.directory.integer(key::SESSIONS_PER_ADDRESS);
         peer.signed_on(identity.account.id, limit);
+        let person = identity.acting.as_ref().unwrap_or(&identity.account);
+        let from = (Some(&peer), request.headers());
+        let actor = crate::access::actor(&context, Some(person), "DAV", from);
         request.extensions_mut().insert(identity);
+        return actor.does(next.run(request)).await;
     }
     next.run(request).await
 }

@@ -71,7 +71,9 @@ async fn identify(
         request.extensions_mut().insert(identity);
         request.extensions_mut().insert(peer.address());
     }
-    let mut response = next.run(request).await;
+    let person = identity.as_ref().map(|one| &**one.acting.as_ref().unwrap_or(&one.account));
+    let actor = access::actor(&context, person, "JMAP", (Some(&peer), request.headers()));
+    let mut response = actor.does(next.run(request)).await;
     response.headers_mut().extend(release.map(|value| (RELEASE, value)));
     let kind = response.headers().get(header::CONTENT_TYPE);
     let is_endless = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/event-stream"));

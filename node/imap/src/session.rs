@@ -56,6 +56,16 @@ pub trait Port: Send + Sync {
     ) -> impl Future<Output = Result<Response, StoreError>> + Send {
         self.call(request)
     }
+    /// Asks the store to remove messages that have just been put into this folder of another mailbox.
+    fn call_moved(
+        &self,
+        request: Request,
+        _to: String,
+    ) -> impl Future<Output = Result<Response, StoreError>> + Send {
+        self.call(request)
+    }
+    /// The client has said its name and version.
+    fn is_called(&self, _program: String) {}
     /// Who shares what with whom; without it nobody does.
     fn directory(&self) -> Option<&Directory> {
         None
@@ -149,7 +159,7 @@ enum Need {
 
 const fn need(command: &Command) -> Need {
     match command {
-        Command::Capability | Command::Noop | Command::Logout | Command::Id => Need::Nothing,
+        Command::Capability | Command::Noop | Command::Logout | Command::Id(_) => Need::Nothing,
         Command::StartTls | Command::Authenticate { .. } | Command::Login { .. } => {
             Need::NotSignedOn
         }
@@ -370,7 +380,8 @@ impl<P: Port> Session<P> {
                 Ok(Reply::text("compressed from here on"))
             }
             Command::Enable(names) => self.enable(&names, out).await,
-            Command::Id => {
+            Command::Id(program) => {
+                self.port.is_called(program);
                 self.id(out);
                 Ok(Reply::ok())
             }

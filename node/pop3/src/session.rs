@@ -80,6 +80,11 @@ impl<P: Port> Session<P> {
         Self { port, capabilities: Capabilities::default(), user: None, maildrop: None }
     }
 
+    /// What the session asks.
+    pub fn port(&self) -> &P {
+        &self.port
+    }
+
     /// The client has proven who it is and has the mailbox to itself: what is in it now is shown until the end. Answers.
     pub async fn open<W: Wire>(
         &mut self,

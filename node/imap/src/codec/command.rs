@@ -34,8 +34,8 @@ pub enum Command {
     },
     /// RFC 5161.
     Enable(Vec<String>),
-    /// RFC 2971. The fields are not kept.
-    Id,
+    /// RFC 2971. Name and version of the program; other fields are not kept.
+    Id(String),
     Namespace,
     Select(Select),
     Create {
@@ -147,7 +147,7 @@ impl Command {
             Self::Authenticate { .. } => "AUTHENTICATE",
             Self::Login { .. } => "LOGIN",
             Self::Enable(_) => "ENABLE",
-            Self::Id => "ID",
+            Self::Id(_) => "ID",
             Self::Namespace => "NAMESPACE",
             Self::Select(select) if select.read_only => "EXAMINE",
             Self::Select(_) => "SELECT",

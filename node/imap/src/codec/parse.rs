@@ -68,7 +68,7 @@ fn command(name: &str, c: &mut Cursor<'_>) -> Result<Command> {
         "CLOSE" => Ok(Command::Close),
         "UNSELECT" => Ok(Command::Unselect),
         "EXPUNGE" => Ok(Command::Expunge { uids: None }),
-        "ID" if c.is_at_end() => Ok(Command::Id),
+        "ID" if c.is_at_end() => Ok(Command::Id(String::new())),
         _ => {
             if !c.is_at_end() {
                 c.space()?;
@@ -171,18 +171,24 @@ fn enable(c: &mut Cursor<'_>) -> Result<Command> {
     Ok(Command::Enable(names))
 }
 
-fn nil_or_string(c: &mut Cursor<'_>) -> Result<()> {
+/// NIL is empty.
+fn nil_or_string(c: &mut Cursor<'_>) -> Result<String> {
     match c.peek() {
-        Some(b'"') => c.string_bytes().map(drop),
-        _ => c.astring().map(drop),
+        Some(b'"') => c.string_bytes().map(|bytes| String::from_utf8_lossy(&bytes).into_owned()),
+        _ => c
+            .astring()
+            .map(|word| if word.eq_ignore_ascii_case("NIL") { String::new() } else { word }),
     }
 }
 
 fn id(c: &mut Cursor<'_>) -> Result<Command> {
-    if !c.keyword("NIL") {
-        c.list(nil_or_string)?;
-    }
-    Ok(Command::Id)
+    let said = if c.keyword("NIL") { Vec::new() } else { c.list(nil_or_string)? };
+    let value = |field: &str| {
+        let pair = said.chunks(2).find(|pair| pair[0].eq_ignore_ascii_case(field));
+        pair.and_then(|pair| pair.get(1)).map_or("", String::as_str)
+    };
+    let program = format!("{} {}", value("name"), value("version"));
+    Ok(Command::Id(program.trim().chars().take(100).collect()))
 }
 
 fn select(c: &mut Cursor<'_>, read_only: bool) -> Result<Command> {

@@ -166,7 +166,7 @@ fn what_clients_send_is_taken_for_what_they_mean() {
         ("a NOOP\n", "a NOOP"),
         ("a noop  \r\n", "a NOOP"),
         ("a ID\r\n", "a ID NIL"),
-        ("a ID (name x \"version\" nil )\r\n", "a ID NIL"),
+        ("a ID (name x \"version\" nil )\r\n", "a ID (\"name\" \"x\")"),
         ("a LOGIN ada {3}\nx~y\n", "a LOGIN ada \"x~y\""),
         ("a LOGIN EXAMPLE\\ada ~50%*(ok)\r\n", "a LOGIN \"EXAMPLE\\\\ada\" \"~50%*(ok)\""),
         ("a SELECT ~home\r\n", "a SELECT \"~home\""),

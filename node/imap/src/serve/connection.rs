@@ -55,7 +55,7 @@ impl Connection {
         }
         let source = context.services.source.clone();
         let facts = Facts { source, ..Facts::default() };
-        let session = Session::new(StorePort(context.clone()), facts);
+        let session = Session::new(StorePort::new(context.clone()), facts);
         Some(Self {
             context,
             session,

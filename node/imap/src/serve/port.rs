@@ -2,9 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::Directory;
-use posthouse_store::{Deed, MailboxId, Request, Response, StoreError};
+use posthouse_store::{Actor, Deed, MailboxId, Request, Response, StoreError};
 
 use super::Context;
 use crate::session::Port;
@@ -13,7 +14,24 @@ use crate::session::Port;
 const BRIEFLY: Duration = Duration::from_secs(3);
 
 /// Asks whoever leads the store; a new leader is waited for.
-pub(crate) struct StorePort(pub(crate) Arc<Context>);
+pub(crate) struct StorePort(Arc<Context>, Mutex<Actor>);
+
+impl StorePort {
+    pub(crate) fn new(context: Arc<Context>) -> Self {
+        Self(context, Mutex::default())
+    }
+
+    /// Who stands in the trail from now on. Programs say their name before or after that.
+    pub(crate) fn acts_for(&self, actor: Actor) {
+        let mut known = self.1.lock();
+        *known = Actor { program: std::mem::take(&mut known.program), ..actor };
+    }
+
+    async fn act(&self, request: Request, onward: Option<String>) -> Result<Response, StoreError> {
+        let actor = Actor { onward, ..self.1.lock().clone() };
+        actor.does(self.0.services.stores.request(request)).await
+    }
+}
 
 impl Port for StorePort {
     async fn call(&self, request: Request) -> Result<Response, StoreError> {
@@ -21,7 +39,18 @@ impl Port for StorePort {
         if matches!(request, Request::Keywords { .. }) && stores.level() < Request::FOLDERS_LEVEL {
             return Ok(Response::Keywords(Vec::new()));
         }
+        if request.is_act() {
+            return Box::pin(self.act(request, None)).await;
+        }
         stores.request(request).await
+    }
+
+    async fn call_moved(&self, request: Request, to: String) -> Result<Response, StoreError> {
+        Box::pin(self.act(request, Some(to))).await
+    }
+
+    fn is_called(&self, program: String) {
+        self.1.lock().program = program;
     }
 
     fn now(&self) -> Timestamp {

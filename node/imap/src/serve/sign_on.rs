@@ -141,6 +141,15 @@ impl Connection {
         self.watch = Some(self.context.hub.watch(mailbox));
         self.standing = Some(self.context.services.auth.watch(identity, &self.origin));
         self.session.signed_on(mailbox);
+        let person = identity.acting.as_ref().unwrap_or(&identity.account);
+        let name = self.context.services.directory.address_of(person);
+        let (id, name) = (MailboxId(person.id.0), name.unwrap_or_else(|| person.name.clone()));
+        self.session.port().acts_for(posthouse_store::Actor::client(
+            id,
+            name,
+            "IMAP",
+            self.origin.address,
+        ));
         if let Some(person) = &identity.acting {
             self.session.acted_by(person.id);
         }

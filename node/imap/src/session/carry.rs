@@ -1,8 +1,9 @@
 //! COPY and MOVE into another mailbox, which may be in another store: the messages are read here and appended there.
 
+use posthouse_directory::AccountId;
 use posthouse_store::{Item, Message, NewItem, Parts, Refusal, Request, Response, Uid};
 
-use super::{Fail, Port, Session, mounts::Spot};
+use super::{Fail, Port, Session, answered, mounts::Spot};
 use crate::codec::Ranges;
 
 /// Bytes that are held at once; a larger message goes alone.
@@ -63,12 +64,21 @@ impl<P: Port> Session<P> {
                 carried.uids.extend(from.iter().copied().zip(uids));
                 if moves {
                     let uids = from.into_iter().collect::<Ranges>().into();
-                    self.ask(Request::Remove { mailbox, folder, uids }).await?;
+                    let request = Request::Remove { mailbox, folder, uids };
+                    answered(self.port.call_moved(request, self.in_words(to)).await?)?;
                     self.touch();
                 }
             }
         }
         Ok(())
+    }
+
+    /// For the trail of another mailbox.
+    fn in_words(&self, folder: &Spot) -> String {
+        let owner = self.port.directory().and_then(|directory| {
+            directory.address_of(&*directory.account(AccountId(folder.mailbox.0))?)
+        });
+        owner.map_or_else(|| folder.name.clone(), |owner| format!("{} ({owner})", folder.name))
     }
 
     /// The next messages with their uids. Those that have gone meanwhile are left out.

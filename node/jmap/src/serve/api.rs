@@ -36,10 +36,10 @@ pub(super) async fn answer(
         Err(error) => return refused(&error),
     };
     // a client that goes away does not stop it half way: a message that is sent leaves the drafts
-    let running = tokio::spawn(async move {
+    let running = tokio::spawn(posthouse_store::Actor::present().does(async move {
         let _turn = turn;
         run(context, viewer, request).await
-    });
+    }));
     match running.await {
         Ok(answer) => Json(answer).into_response(),
         Err(_) => problem(StatusCode::INTERNAL_SERVER_ERROR, "the request has failed"),

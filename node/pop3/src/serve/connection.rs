@@ -71,7 +71,7 @@ impl Connection {
         let transport = Transport::new(stream, context.waits);
         let origin = Origin::new(Service::Pop3, address).to(local);
         let mut connection = Self {
-            session: Session::new(StorePort(context.clone())),
+            session: Session::new(StorePort::new(context.clone())),
             context,
             out: Out::new(transport),
             input: Input::default(),

@@ -2,20 +2,33 @@
 
 use std::sync::Arc;
 
-use posthouse_store::{Request, Response, StoreError};
+use parking_lot::Mutex;
+use posthouse_store::{Actor, Request, Response, StoreError};
 use tokio::{sync::OwnedSemaphorePermit, time::timeout};
 
 use super::{Context, MEMORY_UNIT};
 use crate::{codec::limits, session::Port};
 
 /// Asks whoever leads the store; a new leader is waited for.
-pub(crate) struct StorePort(pub(crate) Arc<Context>);
+pub(crate) struct StorePort(Arc<Context>, Mutex<Actor>);
+
+impl StorePort {
+    pub(crate) fn new(context: Arc<Context>) -> Self {
+        Self(context, Mutex::default())
+    }
+
+    /// Who stands in the trail from now on.
+    pub(crate) fn acts_for(&self, actor: Actor) {
+        *self.1.lock() = actor;
+    }
+}
 
 impl Port for StorePort {
     type Room = OwnedSemaphorePermit;
 
     async fn call(&self, request: Request) -> Result<Response, StoreError> {
-        self.0.services.stores.request(request).await
+        let actor = self.1.lock().clone();
+        actor.does(self.0.services.stores.request(request)).await
     }
 
     async fn room(&self, bytes: u32) -> Option<Self::Room> {

@@ -156,6 +156,15 @@ impl Connection {
         }
         let standing = self.context.services.auth.watch(identity, &self.origin);
         self.signed_on = Some(SignedOn { account, held, standing });
+        let person = identity.acting.as_ref().unwrap_or(&identity.account);
+        let name = self.context.services.directory.address_of(person);
+        let (id, name) = (MailboxId(person.id.0), name.unwrap_or_else(|| person.name.clone()));
+        self.session.port().acts_for(posthouse_store::Actor::client(
+            id,
+            name,
+            "POP3",
+            self.origin.address,
+        ));
         tracing::info!(target: "security", account = ?account.0, address = %self.origin.address,
             mechanism = ?identity.mechanism, "signed on to POP3");
         Ok(true)
