@@ -3,7 +3,7 @@
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use hyper::Method;
-use jiff::{Span, Timestamp, Zoned, civil::DateTime, tz::TimeZone};
+use jiff::{Span, Timestamp, ZonedDateTime, civil::DateTime, tz::TimeZone};
 use serde_json::{Value, json};
 
 use super::{Session, accounts::encode, output::Column, sharing::text, system::when};
@@ -119,8 +119,8 @@ Examples:
 
 /// Milliseconds since the Unix epoch.
 fn moment(text: &str) -> Result<u64, String> {
-    let ago = || Zoned::now().checked_sub(text.parse::<Span>().ok()?).ok();
-    let local = || text.parse::<DateTime>().ok()?.to_zoned(TimeZone::system()).ok();
+    let ago = || ZonedDateTime::now().checked_sub(text.parse::<Span>().ok()?).ok();
+    let local = || text.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::system()).ok();
     let at = text.parse::<Timestamp>().ok().or_else(|| Some(local().or_else(ago)?.timestamp()));
     let at = at.ok_or("give a time such as 2h, 3d, 2026-05-04 or 2026-05-04T14:30")?;
     Ok(u64::try_from(at.as_millisecond()).unwrap_or(0))

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod arranging;
+mod bin;
 mod changing;
 mod deliveries;
 mod emails;

@@ -127,7 +127,7 @@ impl Trace {
     /// For how long it is known.
     pub const DAYS: u64 = 30;
     /// Most lines of one mailbox; beyond them the oldest go.
-    pub const MAX: u64 = if cfg!(test) { 30_000 } else { 100_000 };
+    pub const MAX: u64 = if cfg!(test) { 1000 } else { 100_000 };
 
     /// What is older is not told any more.
     pub fn horizon(now: Timestamp) -> Timestamp {

@@ -6,6 +6,7 @@
 //!
 //! What must hold: a message that was acknowledged is there once, with its text; a uid stays that of one message for ever;
 //! an event is there exactly if its invitation went out, once, and no cancellation did;
+//! what was removed is in the bin or has come back, once, and has one line in the trail;
 //! an email keeps its id and its thread, and stays where it was filed;
 //! settings are linearizable, so that they never go back; and when the faults end, all replicas have the same.
 #![allow(clippy::unwrap_used, reason = "tests")]
@@ -16,6 +17,8 @@ use posthouse_cluster::sim::{MINUTES, SEED, seeds};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
+#[path = "simulated/bin.rs"]
+mod bin;
 #[path = "simulated/clients.rs"]
 mod clients;
 #[path = "simulated/cluster.rs"]

@@ -113,10 +113,10 @@ fn furniture() -> Vec<Bytes> {
     requests.extend(moving::fuzz::furniture(BERT));
     let (purpose, slug) = (FolderUse::Calendar, "work".into());
     requests.push(objects(ObjectChange::Make { purpose, slug, properties: vec![property()] }));
-    requests.push(put("a"));
-    requests.extend(emails::fuzz::furniture(ANNA));
     requests.push(put("old"));
     requests.extend(bin::fuzz::furniture(ANNA, CALENDAR));
+    requests.push(put("a"));
+    requests.extend(emails::fuzz::furniture(ANNA));
     encoded(requests)
 }
 
@@ -181,7 +181,7 @@ pub(crate) fn seeds() -> Vec<Bytes> {
             to: CALENDAR,
             new_name: "c".into(),
             replace: true,
-            only: Only::Folder(7),
+            only: Only::Folder(10),
         }),
         Request::ChangeSubmission(crate::SubmissionChange::Add {
             id: crate::DeliveryId(1),

@@ -43,7 +43,7 @@ fn change(change: EmailChange) -> Request {
 /// All of it is about Ada's mailbox.
 impl Bench {
     /// The command for the next portion, as the leader makes it.
-    fn numbering(&self) -> Option<Request> {
+    pub(super) fn numbering(&self) -> Option<Request> {
         let view = View::of(&self.reader, ADA, &Among::All).ok()?;
         let portions = unnumbered(&view, true).unwrap()?.into_iter().map(|portion| {
             let read = |(uid, body)| (uid, gist::of(&load(&self.bodies, body).unwrap()));
@@ -53,7 +53,7 @@ impl Bench {
         Some(change(EmailChange::Number(portions.collect())))
     }
 
-    fn number(&mut self) {
+    pub(super) fn number(&mut self) {
         while let Some(request) = self.numbering() {
             self.done(request);
         }
@@ -87,7 +87,7 @@ impl Bench {
     }
 
     /// Ascending by id.
-    fn emails(&self, among: &Among) -> Vec<Email> {
+    pub(super) fn emails(&self, among: &Among) -> Vec<Email> {
         let all = self.list(among, query(Filter::And(Vec::new()))).unwrap();
         let mut ids: Vec<_> = all.ids.into_iter().map(|(id, _)| id).collect();
         ids.sort_unstable();

@@ -35,6 +35,7 @@ const LARGE_EVERY: u64 = 4;
 enum Ask {
     Deliver(u64),
     Remove(Uid),
+    Recover,
     Look(MailboxId, Certain),
     Meet((Deed, u64)),
     File(u64),
@@ -104,7 +105,7 @@ fn delivery(number: u64) -> Request {
 pub(crate) async fn look(stores: &Stores, mailbox: MailboxId) -> Option<Seen> {
     let request = Request::Folder { mailbox, name: "INBOX".into() };
     let Ok(Response::Folder(folder)) = stores.request(request).await else { return None };
-    let mut seen = Seen { uid_next: folder.uid_next, items: Vec::new() };
+    let mut seen = Seen { uid_next: folder.uid_next, ..Seen::default() };
     let mut from = 1;
     loop {
         let (uids, parts) = (UidSet(vec![(from, u32::MAX)]), Parts::default());
@@ -136,6 +137,7 @@ async fn perform(ask: Ask, running: Running) -> Option<Reply> {
             _ => None,
         },
         Ask::Remove(uid) => remove(&stores, uid).await.map(|()| Reply::Done),
+        Ask::Recover => super::bin::recover(&stores).await.map(|()| Reply::Done),
         Ask::Look(mailbox, _) => look(&stores, mailbox).await.map(Reply::Seen),
         Ask::Meet((deed, number)) => {
             meetings::perform(&stores, deed, number).await.map(|()| Reply::Done)
@@ -198,7 +200,7 @@ impl Clients {
 
     fn ask(&mut self) -> Ask {
         self.serial += 1;
-        match self.random.random_range(0..18) {
+        match self.random.random_range(0..19) {
             0..4 => {
                 self.ledger.offer(self.serial, &text(self.serial));
                 Ask::Deliver(self.serial)
@@ -215,6 +217,7 @@ impl Clients {
             13 => Ask::Meet(self.ledger.meetings.next(Deed::CallOff, self.serial)),
             14 => Ask::File(self.serial),
             15 => Ask::Emails,
+            17 => Ask::Recover,
             16 => Ask::Meet(self.ledger.meetings.next(Deed::Write, self.serial)),
             _ => Ask::Get,
         }

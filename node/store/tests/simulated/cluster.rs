@@ -68,6 +68,10 @@ impl Locate for Places {
     fn level(&self) -> u32 {
         LEVEL
     }
+
+    fn keeping(&self, _: MailboxId) -> posthouse_store::Keep {
+        posthouse_store::Keep { days: 30, held: false }
+    }
 }
 
 /// What runs on a node.
@@ -289,7 +293,9 @@ impl Cluster {
         self.world.spawn(node, async move {
             let outcome = match running.store.scrub(None).await {
                 Ok(scrub) if scrub.damaged.is_empty() && scrub.missing.is_empty() => {
+                    let sorted = super::bin::everything(&running.stores).await;
                     let mail = look(&running.stores, mailbox).await;
+                    let mail = mail.zip(sorted).map(|(mail, sorted)| Seen { sorted, ..mail });
                     let meetings = meetings::look(&running.stores).await;
                     let all = mail.zip(meetings).zip(super::emails::look(&running.stores).await);
                     all.map(|((mail, meetings), emails)| (mail, meetings, emails))

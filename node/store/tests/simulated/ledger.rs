@@ -16,6 +16,8 @@ use super::{
 pub(crate) struct Seen {
     pub(crate) uid_next: Uid,
     pub(crate) items: Vec<(Uid, BodyHash)>,
+    /// At the end: all that [`SORTED`] has, in its bin too.
+    pub(crate) sorted: Vec<BodyHash>,
 }
 
 /// What was certain about an INBOX when somebody asked for it.
@@ -126,6 +128,11 @@ impl Ledger {
             let wrong = self.deliveries.check(numbers);
             if !wrong.is_nothing() {
                 return Err(format!("{node}: {wrong:?}"));
+            }
+            let numbers = seen.sorted.iter().filter_map(|hash| self.texts.get(hash).copied());
+            let wrong = self.deliveries.check(numbers);
+            if !wrong.is_nothing() {
+                return Err(format!("{node}, with the bin: {wrong:?}"));
             }
         }
         match self.violations.is_empty() {

@@ -238,7 +238,8 @@ fn pick(BinChoice { items, folder, since, all, .. }: BinChoice) -> Result<Pick, 
 fn in_words(pick: &Pick) -> String {
     let mut words = pick.items.as_ref().map_or("all".into(), |ids| format!("{} chosen", ids.len()));
     words.extend(pick.folder.as_ref().map(|folder| format!(" of {folder:?}")));
-    let utc = |at: Timestamp| OffsetDateTime::from_unix_timestamp(at.seconds()).ok();
+    let utc =
+        |at: Timestamp| OffsetDateTime::from_unix_timestamp(i64::try_from(at.seconds()).ok()?).ok();
     let since = pick.since.and_then(utc).and_then(|since| since.format(&Rfc3339).ok());
     words.extend(since.map(|since| format!(" deleted since {since}")));
     words
