@@ -18,7 +18,11 @@ use uuid::Uuid;
 use super::types::{
     BinChoice, BinFolderList, BinItem, BinItemList, BinOutcome, BinQuery, TrailList, TrailQuery,
 };
-use crate::{Caller, Context, Peer, Problem, api::accounts, validate};
+use crate::{
+    Caller, Context, Peer, Problem,
+    api::{accounts, kept},
+    validate,
+};
 
 /// For how long one request takes things out; whoever asks learns whether there is more.
 const TIME: Duration = Duration::from_secs(5);
@@ -73,12 +77,7 @@ impl<'a> Bin<'a> {
     pub(super) fn of(context: &'a Context, caller: &'a Caller, id: Uuid) -> Result<Self, Problem> {
         let (directory, owner) = (&context.directory, AccountId(id));
         let whose = match (directory.account(owner), directory.kept_mailbox(owner)) {
-            (None, Some(kept))
-                if caller.only_domain().is_none_or(|own| Some(own) == kept.domain) =>
-            {
-                caller.may_grant(kept.rights)?;
-                kept.shown(owner)
-            }
+            (None, Some(_)) => kept::find_to_open(context, caller, id)?,
             (account, _) => {
                 let room = account.filter(|account| matches!(account.kind, Kind::Resource(_)));
                 let kind = room.map_or("user", |room| accounts::kind_name(&room.kind));
