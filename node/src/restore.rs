@@ -5,14 +5,11 @@ use std::{fs, io, path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
+use posthouse_backups::file::{Contents, Restore, Start};
 use posthouse_cluster::{Environment, GroupId, Timestamp, env::BoxFuture};
 use posthouse_directory::Beginning;
 use posthouse_local::{Layout, NodeConfig, write_file};
-use posthouse_provisioning::{
-    Password,
-    backup::{Contents, Restore, Start},
-    web::Restorer,
-};
+use posthouse_provisioning::{Password, web::Restorer};
 use tokio::{io::AsyncRead, sync::mpsc};
 use tokio_util::io::StreamReader;
 use zeroize::Zeroizing;

@@ -15,24 +15,9 @@ use posthouse_directory::{
 use posthouse_store::{MailboxId, Quota, Request, Stores};
 
 use crate::{
-    Answers, DirectoryAnswers, DirectoryKind, GroupAnswers, Obstacle, Password, Problem, Tls,
+    Answers, DirectoryAnswers, DirectoryKind, GroupAnswers, Obstacle, Parts, Password, Problem, Tls,
     UserAnswers, directory,
 };
-
-/// What a set-up node consists of.
-#[derive(Clone)]
-pub struct Parts {
-    /// Who is in the domain.
-    pub directory: Directory,
-    /// How they prove it.
-    pub auth: Authenticator,
-    /// What is kept.
-    pub stores: Stores,
-    /// What was handed in.
-    pub env: Environment,
-    /// Number of this node.
-    pub node: u64,
-}
 
 /// Opens this node's parts as a new cluster of one. Called once answers are known to be good; calling it
 /// again returns the same parts.

@@ -3,12 +3,11 @@
 //! Three doors fill the same [`Answers`] and run the same steps: an answers file
 //! ([`Answers::from_toml`]), the terminal ([`terminal`]), and web pages ([`web`]). Either everything is
 //! set up or nothing: the domain appears by one agreed command. With a code they make the node one of a cluster
-//! instead ([`join`]), and with a backup the first one of the domain that was lost ([`backup`]).
+//! instead ([`join`]), and with a backup the first one of the domain that was lost ([`posthouse_backups::file`]).
 #![forbid(unsafe_code)]
 
 mod answers;
 mod apply;
-pub mod backup;
 mod check;
 mod directory;
 mod join;
@@ -22,7 +21,8 @@ pub use answers::{
     AliasAnswers, Answers, AnswersError, DirectoryAnswers, DirectoryJoinAnswers, DirectoryKind,
     GroupAnswers, Problem, Tls, UserAnswers,
 };
-pub use apply::{ApplyError, Generated, Opener, Outcome, Parts, apply, apply_telling, source_spec};
+pub use posthouse_backups::Parts;
+pub use apply::{ApplyError, Generated, Opener, Outcome, apply, apply_telling, source_spec};
 pub use check::{Check, CheckOutcome, Checker};
 pub use directory::{Obstacle, look_at_directory};
 pub use join::{JoinOutcome, Joiner, check_code, join};

@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use posthouse_local::{Layout, NodeConfig, Profile, client::Client};
-use posthouse_provisioning::backup::{Contents, Restore};
+use posthouse_backups::file::{Contents, Restore};
 use serde::Serialize;
 use serde_json::json;
 use zeroize::Zeroizing;

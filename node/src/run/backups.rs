@@ -7,10 +7,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change};
 use posthouse_http::{BackupBytes, BackupControl, LastBackup};
 use posthouse_local::{Layout, NodeConfig};
-use posthouse_provisioning::{
-    Parts,
-    backup::{self, BackupError, Contents, Start},
-};
+use posthouse_backups::{BackupError, Parts, file::{self as backup, Contents, Start}};
 use tokio::sync::{Semaphore, mpsc};
 use zeroize::Zeroizing;
 

@@ -7,7 +7,7 @@ use rand::RngCore;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use zeroize::Zeroizing;
 
-use super::BackupError;
+use crate::BackupError;
 
 /// What a backup begins with. The line end shows files that went through something that changes texts.
 const MAGIC: &[u8; 20] = b"posthouse backup 1\r\n";
@@ -37,7 +37,7 @@ pub fn passphrase_problem(passphrase: &str) -> Option<String> {
 }
 
 /// Takes as long as 64 MiB are worked through three times: not for the threads that serve.
-fn key(passphrase: &str, salt: &[u8]) -> Result<LessSafeKey, BackupError> {
+pub(crate) fn key(passphrase: &str, salt: &[u8]) -> Result<LessSafeKey, BackupError> {
     let broken = |error: &dyn std::fmt::Display| BackupError::Storage(format!("key: {error}"));
     let params = Params::new(MEMORY_KIB, PASSES, 1, None).map_err(|error| broken(&error))?;
     let mut key = Zeroizing::new([0; 32]);

@@ -8,17 +8,54 @@ use posthouse_store::{
 };
 use tokio::io::AsyncRead;
 
-use super::{BackupError, Contents, Start, reader::Reader, record::Record};
+use super::{Contents, Start, of_point::Unfolding, reader::Reader, record::Record};
+use crate::{BackupError, Repository};
 
 /// The store that mailboxes of a backup come from: none that ever was.
 const NOWHERE: GroupId = GroupId(0);
 
 /// A backup that is read from its beginning to its end: [`Restore::open`], [`Restore::directory`], [`Restore::mailboxes`].
 pub struct Restore<R> {
-    reader: Reader<R>,
+    reader: Records<R>,
     start: Start,
     /// The record behind the directory.
     next: Option<Record>,
+}
+
+/// Where records come from.
+enum Records<R> {
+    File(Box<Reader<R>>),
+    Point(Unfolding),
+}
+
+impl<R: AsyncRead + Unpin + Send> Records<R> {
+    async fn next(&mut self) -> Result<Option<Record>, BackupError> {
+        match self {
+            Self::File(reader) => reader.next().await,
+            Self::Point(unfolding) => unfolding.next().await,
+        }
+    }
+
+    fn damaged(&self) -> BackupError {
+        match self {
+            Self::File(reader) => reader.damaged(),
+            Self::Point(_) => BackupError::storage("the restore point makes no sense"),
+        }
+    }
+}
+
+impl Restore<tokio::io::Empty> {
+    /// Reads a restore point; `None`: the newest one. What is missing or damaged is left out, see [`Restore::lost`].
+    pub async fn of_point(repository: &Repository, id: Option<u64>) -> Result<Self, BackupError> {
+        let newest = async || repository.points().await.map(|all| all.first().map(|one| one.id));
+        let id = if id.is_some() { id } else { newest().await? };
+        let point = repository.point(id.ok_or(BackupError::NoSuch("restore point"))?).await?;
+        Self::of(Unfolding::whole(repository.clone(), point)).await
+    }
+
+    pub(crate) async fn of(unfolding: Unfolding) -> Result<Self, BackupError> {
+        Self::begin(Records::Point(unfolding)).await
+    }
 }
 
 /// A mailbox that arrives.
@@ -32,10 +69,21 @@ struct Arriving {
 impl<R: AsyncRead + Unpin + Send> Restore<R> {
     /// Reads the beginning.
     pub async fn open(input: R, passphrase: &str) -> Result<Self, BackupError> {
-        let mut reader = Reader::new(input, passphrase).await?;
+        Self::begin(Records::File(Box::new(Reader::new(input, passphrase).await?))).await
+    }
+
+    async fn begin(mut reader: Records<R>) -> Result<Self, BackupError> {
         match reader.next().await? {
             Some(Record::Start(start)) => Ok(Self { reader, start, next: None }),
             _ => Err(reader.damaged()),
+        }
+    }
+
+    /// What a restore point should have had and did not, so far: a line for each folder.
+    pub fn lost(&self) -> Vec<String> {
+        match &self.reader {
+            Records::File(_) => Vec::new(),
+            Records::Point(unfolding) => unfolding.lost(),
         }
     }
 

@@ -7,23 +7,23 @@ use std::{
 };
 
 use bytes::Bytes;
-use posthouse_store::{BodyHash, FolderId, MailboxId, MoveStep, MovedItem, Position};
+use posthouse_store::{BodyHash, FolderId, MoveStep, MovedItem, Position};
 use tokio::{io::AsyncReadExt, sync::mpsc};
 
 use super::{
-    BackupError, Contents, Start,
-    mailbox::{Index, Objects, Source},
+    Contents, Start,
+    of_point::Unfolding,
     record::Record,
     seal::Sealer,
 };
-use crate::Parts;
+use crate::{BackupError, Parts, Repository, mailbox::{Index, Objects, Source}, mailboxes};
 
 /// Bytes of the directory in one record.
 const PART: usize = 1 << 20;
 /// Bytes of bodies in one record; a larger one goes alone.
-const PORTION_BYTES: u64 = 4 << 20;
+pub(crate) const PORTION_BYTES: u64 = 4 << 20;
 /// Bodies that are remembered as written: one that several mailboxes have is there once. 48 bytes each.
-const REMEMBERED: usize = 1_000_000;
+pub(super) const REMEMBERED: usize = 1_000_000;
 
 /// Where the bytes of a backup go, in pieces of about 1 MiB; and why there are no more, if somebody says so.
 pub type Pieces = mpsc::Sender<Result<Bytes, String>>;
@@ -39,23 +39,43 @@ pub async fn make(
     folder: &Path,
     out: Pieces,
 ) -> Result<Contents, BackupError> {
-    let passphrase = zeroize::Zeroizing::new(passphrase.to_owned());
-    let sealer = tokio::task::spawn_blocking(move || Sealer::new(&passphrase));
-    let (sealer, header) =
-        sealer.await.map_err(|error| BackupError::Storage(error.to_string()))??;
-    let mut writer = Writer { sealer, out, written: HashSet::new(), contents: Contents::default() };
-    writer.send(header).await?;
+    let (all, unlisted) = mailboxes::all(parts).await;
+    if let Some(error) = unlisted {
+        return Err(error);
+    }
+    let mut writer = Writer::begin(passphrase, out).await?;
     writer.put(&Record::Start(start)).await?;
     writer.directory(parts, folder).await?;
-    let users = parts.directory.users().map(|user| user.id);
-    for id in users.chain(parts.directory.rooms()) {
-        writer.mailbox(parts, MailboxId(id.0)).await?;
+    for one in all {
+        writer.mailbox(&Source::new(&parts.stores, &parts.env, one.id, one.store)).await?;
     }
     let contents = writer.contents;
     writer.put(&Record::End(contents)).await?;
-    let Writer { sealer, out, .. } = writer;
-    out.send(Ok(sealer.finish()?)).await.map_err(|_| BackupError::Stopped)?;
-    Ok(contents)
+    writer.finish().await.map(|()| contents)
+}
+
+/// Makes such a file of a restore point. Returns what is missing or damaged there, and so is not in the file.
+pub async fn make_of_point(
+    repository: &Repository,
+    point: u64,
+    passphrase: &str,
+    out: Pieces,
+) -> Result<Vec<String>, BackupError> {
+    let mut records = Unfolding::whole(repository.clone(), repository.point(point).await?);
+    let mut writer = Writer::begin(passphrase, out).await?;
+    while let Some(record) = records.next().await? {
+        writer.put(&record).await?;
+    }
+    writer.finish().await.map(|()| records.lost())
+}
+
+/// A copy of the directory. It has that path only while it is made.
+pub(crate) async fn copy_directory(parts: &Parts, to: PathBuf) -> Result<tokio::fs::File, BackupError> {
+    drop(Temporary(to.clone()));
+    // an open file outlives its name
+    let copy = Temporary(to);
+    parts.directory.copy_to(copy.0.clone()).await.map_err(BackupError::unavailable)?;
+    Ok(tokio::fs::File::open(&copy.0).await?)
 }
 
 struct Writer {
@@ -76,6 +96,18 @@ impl Drop for Temporary {
 }
 
 impl Writer {
+    async fn begin(passphrase: &str, out: Pieces) -> Result<Self, BackupError> {
+        let passphrase = zeroize::Zeroizing::new(passphrase.to_owned());
+        let (sealer, header) = crate::blocking(move || Sealer::new(&passphrase)).await?;
+        let writer = Self { sealer, out, written: HashSet::new(), contents: Contents::default() };
+        writer.send(header).await?;
+        Ok(writer)
+    }
+
+    async fn finish(self) -> Result<(), BackupError> {
+        self.out.send(Ok(self.sealer.finish()?)).await.map_err(|_| BackupError::Stopped)
+    }
+
     async fn send(&self, piece: Bytes) -> Result<(), BackupError> {
         self.out.send(Ok(piece)).await.map_err(|_| BackupError::Stopped)
     }
@@ -90,11 +122,7 @@ impl Writer {
     }
 
     async fn directory(&mut self, parts: &Parts, folder: &Path) -> Result<(), BackupError> {
-        let copy = Temporary(folder.join("directory.copy"));
-        drop(Temporary(copy.0.clone()));
-        let copied = parts.directory.copy_to(copy.0.clone()).await;
-        copied.map_err(|error| BackupError::Unavailable(error.to_string()))?;
-        let mut file = tokio::fs::File::open(&copy.0).await?;
+        let mut file = copy_directory(parts, folder.join("directory.copy")).await?;
         loop {
             let mut part = Vec::with_capacity(PART);
             (&mut file).take(PART as u64).read_to_end(&mut part).await?;
@@ -105,18 +133,20 @@ impl Writer {
         }
     }
 
-    async fn mailbox(&mut self, parts: &Parts, id: MailboxId) -> Result<(), BackupError> {
-        let source = Source::new(parts, id);
-        let Some(Index { state, folders, objects }) = source.index().await? else {
+    async fn mailbox(&mut self, source: &Source<'_>) -> Result<(), BackupError> {
+        let Some(Index { state, folders }) = source.index(&Default::default()).await? else {
             return Ok(());
         };
         let named = folders.iter().map(|(folder, _)| folder.clone()).collect();
-        self.put(&Record::Mailbox { id, state, folders: named }).await?;
-        for (folder, items) in folders {
-            let mut items = items.into_iter().peekable();
+        self.put(&Record::Mailbox { id: source.mailbox, state, folders: named }).await?;
+        let mut objects = Vec::new();
+        for (folder, changes) in folders {
+            let Some(changes) = changes else { continue };
+            objects.push((folder.folder.id, changes.objects));
+            let mut items = changes.items.into_values().peekable();
             while items.peek().is_some() {
                 let (some, new) = portion(&mut items, &self.written);
-                self.items(&source, folder.folder.id, some, &new).await?;
+                self.items(source, folder.folder.id, some, &new).await?;
             }
             let mut after = Position::default();
             while let Some(emails) = source.emails(&folder.folder, &mut after).await? {
@@ -124,7 +154,9 @@ impl Writer {
             }
         }
         for (folder, Objects { rows, properties }) in objects {
-            self.put(&Record::Properties { folder, properties }).await?;
+            if !properties.is_empty() {
+                self.put(&Record::Properties { folder, properties }).await?;
+            }
             // one whose item was removed meanwhile goes when the mailbox is taken over
             for some in rows.chunks(MoveStep::PORTION) {
                 self.put(&Record::Objects { folder, objects: some.to_vec() }).await?;
@@ -142,7 +174,10 @@ impl Writer {
         mut items: Vec<MovedItem>,
         new: &HashSet<BodyHash>,
     ) -> Result<(), BackupError> {
-        let bodies = source.bodies(new).await?;
+        let (bodies, damaged) = source.bodies(new).await?;
+        if let Some(error) = damaged {
+            return Err(error);
+        }
         items.retain(|item| !new.contains(&item.body) || bodies.contains_key(&item.body));
         if self.written.len() < REMEMBERED {
             self.written.extend(bodies.keys());

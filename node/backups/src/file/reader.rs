@@ -4,10 +4,10 @@ use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use super::{
-    BackupError,
     record::{MAX_RECORD, Record},
     seal::{HEADER, Opener},
 };
+use crate::BackupError;
 
 /// Reads a backup from its beginning to its end.
 pub(super) struct Reader<R> {

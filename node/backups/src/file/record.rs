@@ -8,7 +8,7 @@ use posthouse_store::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::BackupError;
+use crate::BackupError;
 
 /// Most bytes of a record: the largest message, and what goes along.
 pub(super) const MAX_RECORD: usize = Store::MAX_MESSAGE + (16 << 20);
@@ -56,7 +56,7 @@ pub struct Contents {
 
 /// One record. The order is the number in the file: new ones come last.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum Record {
+pub(crate) enum Record {
     /// Comes first.
     Start(Start),
     /// A part of the directory's file, in order.

@@ -1,58 +1,17 @@
 use std::path::Path;
 
 use bytes::Bytes;
-use posthouse_auth::{AuthOptions, Authenticator};
-use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, Timestamp};
-use posthouse_directory::{AccountId, Change, Directory, DirectoryOptions, Kind, ResourceInfo};
+use posthouse_cluster::Node;
+use posthouse_directory::{AccountId, Change, Kind, ResourceInfo};
 use posthouse_store::{
-    Facts, Flags, Folder, FolderUse, Item, MailboxId, Message, NewItem, ObjectChange, ObjectFolder,
-    ObjectKind, Only, Property, Quota, Request, Response, Store, StoreOptions, Stores, UidSet,
+    Facts, Flags, FolderUse, Item, MailboxId, Message, ObjectChange, ObjectFolder,
+    ObjectKind, Only, Property, Quota, Request, Response, UidSet,
     Which,
 };
 use tokio::sync::mpsc;
 
 use super::{seal::HEADER, *};
-use crate::{Answers, Parts, apply};
-
-const PASSPHRASE: &str = "twelve characters";
-const PASSWORD: &str = "canary-Password-1";
-
-/// Opens node `id` with one store on a folder.
-async fn open(folder: &Path, id: u64, store: u64) -> (Node, Parts) {
-    let path = |name: &str| folder.join(name);
-    let env = Environment::real();
-    let options = NodeOptions::alone(NodeId(id), path("log"));
-    let node = Node::open(env.clone(), options).await.unwrap();
-    let options = DirectoryOptions { folder: path("domain"), bootstrap: true };
-    let directory = Directory::open(&node, options).await.unwrap();
-    let (group, folder) = (GroupId(store), path("store"));
-    let options = StoreOptions { group, folder, bootstrap: true, readers: 2 };
-    let stores = Stores::single(Store::open(&node, options).await.unwrap());
-    let options = AuthOptions { folder: path("auth"), host: "mail.example.test".into() };
-    std::fs::create_dir_all(&options.folder).unwrap();
-    let auth = Authenticator::open(directory.clone(), options).await.unwrap();
-    (node, Parts { directory, auth, stores, env, node: id })
-}
-
-async fn ask(parts: &Parts, request: Request) -> Response {
-    parts.stores.request(request).await.unwrap()
-}
-
-async fn append(parts: &Parts, mailbox: MailboxId, folder: &str, text: &str, size: usize) {
-    let body = format!("Subject: {text}\r\n\r\n{}", "x".repeat(size));
-    let flags = Flags { system: Flags::SEEN, keywords: vec!["Blue".into()] };
-    let received = Timestamp(1_700_000_000_000);
-    let message = NewItem { message: Message(Bytes::from(body)), flags, received };
-    let append = Request::Append { mailbox, folder: folder.into(), messages: vec![message] };
-    assert!(matches!(ask(parts, append).await, Response::Appended { .. }));
-}
-
-async fn folders(parts: &Parts, mailbox: MailboxId) -> Vec<Folder> {
-    match ask(parts, Request::Folders { mailbox }).await {
-        Response::Folders(folders) => folders,
-        other => panic!("{other:?}"),
-    }
-}
+use crate::{BackupError, Parts, testing::{self, PASSPHRASE, append, ask, folders, open, start}};
 
 /// Folder, size and flags of each message.
 async fn messages(parts: &Parts, mailbox: MailboxId) -> Vec<(String, u32, Flags)> {
@@ -71,24 +30,8 @@ async fn messages(parts: &Parts, mailbox: MailboxId) -> Vec<(String, u32, Flags)
 
 /// A domain with two users; their mailboxes.
 async fn domain(parts: &Parts) -> [MailboxId; 2] {
-    let text = format!(
-        "host='mail.example.test'\ndomain='example.test'\n[administrator]\nname='admin'\npassword='{PASSWORD}'\n\
-         [[users]]\nname='anna'\npassword='{PASSWORD}'"
-    );
-    apply(&Answers::from_toml(&text).unwrap(), parts).await.unwrap();
-    ["admin", "anna"].map(|name| MailboxId(parts.directory.login(name).unwrap().id.0))
-}
-
-fn start(parts: &Parts) -> Start {
-    Start {
-        program: "1".into(),
-        domain: "example.test".into(),
-        host: "mail.example.test".into(),
-        site: "main".into(),
-        at: parts.env.clock.now(),
-        vault_key: parts.auth.vault_key().to_vec(),
-        certificates: Vec::new(),
-    }
+    testing::begin_domain(parts).await;
+    [testing::user(parts, "admin").await, testing::user(parts, "anna").await]
 }
 
 async fn backup(parts: &Parts, folder: &Path) -> (Vec<u8>, Contents) {
@@ -100,26 +43,13 @@ async fn backup(parts: &Parts, folder: &Path) -> (Vec<u8>, Contents) {
         }
         all
     };
-    let (all, made) = tokio::join!(collect, make(parts, start(parts), PASSPHRASE, folder, out));
+    let (all, made) = tokio::join!(collect, make(parts, start(parts, parts.env.clock.now()), PASSPHRASE, folder, out));
     (all, made.unwrap())
 }
 
 /// Makes a node of a backup.
 async fn restored(backup: &[u8], folder: &Path) -> (Node, Parts) {
-    let mut restore = Restore::open(backup, PASSPHRASE).await.unwrap();
-    let domain = folder.join("domain");
-    std::fs::create_dir_all(&domain).unwrap();
-    let mut file = std::fs::File::create(domain.join(posthouse_directory::COPY)).unwrap();
-    restore.directory(|part| std::io::Write::write_all(&mut file, part)).await.unwrap();
-    let at = Timestamp(1_800_000_000_000);
-    let place = ("new.example.test", "main");
-    let begun = posthouse_directory::begin(&domain, place, &["gone"], 7, at).unwrap();
-    assert_eq!((begun.node, begun.store.0), (2, 2), "numbers that were never used");
-    posthouse_auth::seed_vault(&folder.join("auth"), &restore.start().vault_key).unwrap();
-    let (node, parts) = open(folder, begun.node, begun.store.0).await;
-    let store = parts.stores.store(GroupId(begun.store.0)).unwrap();
-    restore.mailboxes(Some(&store), &|_| {}).await.unwrap();
-    (node, parts)
+    testing::restored(&mut Restore::open(backup, PASSPHRASE).await.unwrap(), folder).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,0 +1,310 @@
+//! One mailbox as its store shows it, while it is used.
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    sync::atomic::{AtomicU64, Ordering},
+    time::Duration,
+};
+
+use futures_util::stream::{self, StreamExt};
+use posthouse_cluster::{Environment, GroupId};
+use posthouse_store::{
+    BodyHash, Export, Exported, Folder, FolderId, FolderState, MailboxId, MailboxState, Message,
+    MoveStep, MovedEmail, MovedItem, ObjectRow, Position, Property, Refusal, Request, Response,
+    StoreError, Uid, FolderUse, Item, MailEnvelope, ModSeq, Stores, UidSet,
+};
+
+use crate::BackupError;
+
+/// Bodies that are read at the same time.
+const READS: usize = 8;
+/// How often is looked whether a mailbox has rested since it was read: each look reads only what has changed.
+const LOOKS: usize = 1000;
+/// A mailbox that is being moved, or whose store has no leader, is asked for again after this pause, for so long.
+const PAUSE: Duration = Duration::from_millis(500);
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// What is in a mailbox at one moment, without bodies.
+pub(crate) struct Index {
+    pub(crate) state: MailboxState,
+    /// `None`: the folder is as it was known.
+    pub(crate) folders: Vec<(FolderState, Option<Changes>)>,
+}
+
+/// What a folder has besides its items.
+#[derive(Default)]
+pub(crate) struct Objects {
+    pub(crate) rows: Vec<ObjectRow>,
+    pub(crate) properties: Vec<Property>,
+}
+
+/// What has changed in a folder since it was known; all of it if it was not.
+#[derive(Default)]
+pub(crate) struct Changes {
+    /// Up to which modseq it was known.
+    pub(crate) since: Option<ModSeq>,
+    /// New and changed items.
+    pub(crate) items: BTreeMap<Uid, MovedItem>,
+    /// All that it has.
+    pub(crate) there: UidSet,
+    /// New and changed rows, and all properties.
+    pub(crate) objects: Objects,
+    /// Its highest modseq and use when it was read last.
+    seen: Option<(ModSeq, FolderUse)>,
+    until: Position,
+}
+
+impl Changes {
+    /// Nothing yet. `known` counts if `now` has come of it.
+    fn after(known: Option<&Folder>, now: &Folder) -> Self {
+        let is_same = |known: &&Folder| {
+            (known.uid_validity, known.purpose) == (now.uid_validity, now.purpose)
+                && known.highest_modseq <= now.highest_modseq
+        };
+        let since = known.filter(is_same).map(|known| known.highest_modseq);
+        let changes = Self { since, ..Self::default() };
+        Self { until: changes.beginning(), ..changes }
+    }
+
+    /// What lies behind this is new.
+    pub(crate) fn beginning(&self) -> Position {
+        self.since.map_or(Position::default(), |modseq| Position { modseq, uid: Uid::MAX })
+    }
+}
+
+/// Asks for one mailbox, in whichever store it is.
+pub(crate) struct Source<'a> {
+    stores: &'a Stores,
+    env: &'a Environment,
+    pub(crate) mailbox: MailboxId,
+    /// Where it is, if the directory does not know.
+    store: Option<GroupId>,
+    /// How often a store was asked.
+    pub(crate) questions: AtomicU64,
+}
+
+/// The mailbox or the folder is not there.
+struct Gone;
+
+type Asked<T> = Result<Result<T, Gone>, BackupError>;
+
+fn unavailable(error: impl std::fmt::Display) -> BackupError {
+    BackupError::Unavailable(format!("a mailbox cannot be read: {error}"))
+}
+
+impl<'a> Source<'a> {
+    pub(crate) fn new(stores: &'a Stores, env: &'a Environment, mailbox: MailboxId, store: Option<GroupId>) -> Self {
+        Self { stores, env, mailbox, store, questions: AtomicU64::new(0) }
+    }
+
+    /// The store that is asked first.
+    pub(crate) fn store(&self) -> GroupId {
+        self.store.unwrap_or_else(|| self.stores.store_of(self.mailbox))
+    }
+
+    async fn ask(&self, request: Request) -> Asked<Response> {
+        let mut elsewhere: Option<GroupId> = None;
+        let (mut reason, began) = (String::new(), self.env.clock.monotonic());
+        while self.env.clock.monotonic() < began + PATIENCE {
+            let store = elsewhere.take().unwrap_or_else(|| self.store());
+            self.questions.fetch_add(1, Ordering::Relaxed);
+            let answer = match self.stores.request_in(store, request.clone()).await {
+                Ok(answer) => answer,
+                Err(error @ (StoreError::Unavailable(_) | StoreError::OutOfReach(_))) => {
+                    reason = error.to_string();
+                    self.env.clock.sleep(PAUSE).await;
+                    continue;
+                }
+                Err(error) => return Err(BackupError::storage(error)),
+            };
+            match answer {
+                Response::Refused(Refusal::Moved { to, .. }) if to != store => elsewhere = Some(to),
+                Response::Refused(refusal) if refusal.is_passing() => {
+                    reason = refusal.to_string();
+                    self.env.clock.sleep(PAUSE).await;
+                }
+                Response::Refused(
+                    Refusal::NoSuchMailbox(_) | Refusal::NoSuchFolder | Refusal::NotFound,
+                ) => return Ok(Err(Gone)),
+                Response::Refused(refusal) => return Err(unavailable(refusal)),
+                answer => return Ok(Ok(answer)),
+            }
+        }
+        Err(unavailable(reason))
+    }
+
+    async fn export(&self, what: Export) -> Asked<Exported> {
+        Ok(match self.ask(Request::Export(what)).await? {
+            Ok(Response::Exported(exported)) => Ok(exported),
+            Ok(_) => return Err(unavailable("an answer of another kind")),
+            Err(gone) => Err(gone),
+        })
+    }
+
+    /// Its numbers and folders; `None` if there is no such mailbox.
+    pub(crate) async fn outline(&self) -> Result<Option<(MailboxState, Vec<FolderState>)>, BackupError> {
+        match self.export(Export::Mailbox { mailbox: self.mailbox }).await? {
+            Ok(Exported::Mailbox { state, folders }) => Ok(Some((state, folders))),
+            Ok(_) => Err(unavailable("an answer of another kind")),
+            Err(Gone) => Ok(None),
+        }
+    }
+
+    /// The mailbox as it was at one moment, as far as it differs from the folders that are `known`; `None` if there is none. Reads until
+    /// nothing has changed since the last look.
+    pub(crate) async fn index(
+        &self,
+        known: &HashMap<FolderId, Folder>,
+    ) -> Result<Option<Index>, BackupError> {
+        let mut read: BTreeMap<FolderId, Changes> = BTreeMap::new();
+        for _ in 0..LOOKS {
+            let Some((state, folders)) = self.outline().await? else { return Ok(None) };
+            let mut rested = true;
+            for FolderState { folder, .. } in &folders {
+                let (id, now) = (folder.id, (folder.highest_modseq, folder.purpose));
+                if known.get(&id) == Some(folder) && !read.contains_key(&id) {
+                    continue;
+                }
+                let changes = read.entry(id).or_insert_with(|| Changes::after(known.get(&id), folder));
+                if changes.seen.is_some_and(|seen| seen.1 != now.1) {
+                    *changes = Changes::default();
+                }
+                if changes.seen != Some(now) {
+                    rested = false;
+                    if self.follow(id, changes).await?.is_ok()
+                        && self.read_objects(folder, changes).await?.is_ok()
+                    {
+                        changes.seen = Some(now);
+                    }
+                }
+            }
+            if rested {
+                let with_changes = |folder: FolderState| {
+                    let changes = read.remove(&folder.folder.id);
+                    (folder, changes)
+                };
+                let folders = folders.into_iter().map(with_changes).collect();
+                return Ok(Some(Index { state, folders }));
+            }
+        }
+        Err(unavailable("it changes all the time"))
+    }
+
+    /// Brings what is known of a folder up to date.
+    async fn follow(&self, folder: FolderId, known: &mut Changes) -> Asked<()> {
+        let mailbox = self.mailbox;
+        loop {
+            let after = known.until;
+            let items = match self.export(Export::Items { mailbox, folder, after }).await? {
+                Ok(Exported::Items(items)) => items,
+                Ok(_) => return Err(unavailable("an answer of another kind")),
+                Err(gone) => return Ok(Err(gone)),
+            };
+            let Some(last) = items.last() else { break };
+            known.until = Position { modseq: last.modseq, uid: last.uid };
+            let is_full = items.len() >= MoveStep::PORTION;
+            known.items.extend(items.into_iter().map(|item| (item.uid, item)));
+            if !is_full {
+                break;
+            }
+        }
+        let there = match self.ask(Request::Uids { mailbox, folder }).await? {
+            Ok(Response::Uids { uids, .. }) => uids,
+            Ok(_) => return Err(unavailable("an answer of another kind")),
+            Err(gone) => return Ok(Err(gone)),
+        };
+        known.items.retain(|uid, _| there.contains(*uid));
+        known.there = there;
+        Ok(Ok(()))
+    }
+
+    /// What a folder has besides its items. Removed objects are of use only to programs that will begin anew.
+    async fn read_objects(&self, folder: &Folder, known: &mut Changes) -> Asked<()> {
+        let (mailbox, is_mail, folder) = (self.mailbox, folder.purpose.is_mail(), folder.id);
+        if is_mail {
+            return Ok(Ok(()));
+        }
+        let mut after = known.since.map_or((0, 0), |since| (since, u64::MAX));
+        known.objects.rows.clear();
+        loop {
+            let rows = match self.export(Export::Objects { mailbox, folder, after }).await? {
+                Ok(Exported::Objects(rows)) => rows,
+                Ok(_) => return Err(unavailable("an answer of another kind")),
+                Err(gone) => return Ok(Err(gone)),
+            };
+            let Some(last) = rows.last() else { break };
+            after = (last.modseq, last.id.0);
+            let is_full = rows.len() >= MoveStep::PORTION;
+            known.objects.rows.extend(rows.into_iter().filter(|row| row.uid > 0));
+            if !is_full {
+                break;
+            }
+        }
+        match self.export(Export::Properties { mailbox, folder }).await? {
+            Ok(Exported::Properties(properties)) => known.objects.properties = properties,
+            Ok(_) => return Err(unavailable("an answer of another kind")),
+            Err(gone) => return Ok(Err(gone)),
+        }
+        Ok(Ok(()))
+    }
+
+    /// The next emails that a folder had in this state and still has. They are too large to be part of the [`Index`].
+    pub(crate) async fn emails(
+        &self,
+        folder: &Folder,
+        after: &mut Position,
+    ) -> Result<Option<Vec<MovedEmail>>, BackupError> {
+        if folder.exists == 0 || self.stores.level() < Request::EMAILS_LEVEL {
+            return Ok(None);
+        }
+        let (mailbox, upto) = (self.mailbox, folder.highest_modseq);
+        let what = Export::Emails { mailbox, folder: folder.id, after: *after, upto };
+        let emails = match self.export(what).await? {
+            Ok(Exported::Emails(emails)) => emails,
+            Ok(_) => return Err(unavailable("an answer of another kind")),
+            Err(Gone) => return Ok(None),
+        };
+        let Some(last) = emails.last() else { return Ok(None) };
+        *after = Position { modseq: last.modseq, uid: last.uid };
+        Ok(Some(emails))
+    }
+
+    /// Envelopes of some messages of a folder; those that have gone meanwhile, or cannot be read, are left out.
+    pub(crate) async fn envelopes(
+        &self,
+        folder: FolderId,
+        uids: UidSet,
+    ) -> HashMap<Uid, MailEnvelope> {
+        let (mailbox, parts) = (self.mailbox, posthouse_store::Parts { structure: true });
+        let request = Request::Items { mailbox, folder, uids, parts, changed_since: 0 };
+        let Ok(Ok(Response::Items { items, .. })) = self.ask(request).await else {
+            return HashMap::new();
+        };
+        // a structure begins with its envelope
+        let envelope = |item: Item| Some((item.uid, postcard::from_bytes(&item.structure?).ok()?));
+        items.into_iter().filter_map(envelope).collect()
+    }
+
+    /// Bodies; those of messages that somebody has removed meanwhile are left out. So are those that are damaged in the store: then
+    /// an error comes along.
+    pub(crate) async fn bodies(
+        &self,
+        hashes: &HashSet<BodyHash>,
+    ) -> Result<(BTreeMap<BodyHash, Message>, Option<BackupError>), BackupError> {
+        let read = |body: BodyHash| async move {
+            (body, self.ask(Request::Body { mailbox: self.mailbox, body }).await)
+        };
+        let mut answers = stream::iter(hashes.clone()).map(read).buffered(READS);
+        let (mut found, mut damaged) = (BTreeMap::new(), None);
+        while let Some((body, answer)) = answers.next().await {
+            match answer {
+                Ok(Ok(Response::Body(bytes))) => drop(found.insert(body, Message(bytes))),
+                Ok(Ok(_)) => return Err(unavailable("an answer of another kind")),
+                Ok(Err(Gone)) => {}
+                Err(error @ BackupError::Storage(_)) => damaged = Some(error),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok((found, damaged))
+    }
+}

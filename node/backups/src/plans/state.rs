@@ -1,0 +1,287 @@
+//! How plans have fared, what is due, and what needs attention. Kept beside the documents, so that a run is no line of the audit log.
+
+use std::time::Duration;
+
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{Actor, Change};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use uuid::Uuid;
+
+use super::{Plan, Plans};
+use crate::{
+    Job, PlanView, PointInfo, Progress, RehearsalReport, Result, RunReport, Trouble,
+    timetable::local,
+};
+
+/// Space of all this in the directory; keys are the plan's id and one of the bytes below.
+const SPACE: &str = "backup plan";
+const STATE: u8 = b's';
+const PROGRESS: u8 = b'p';
+/// By [`Job`].
+const WISHES: [u8; 2] = [b'b', b'r'];
+
+const HOUR: u64 = 3_600_000;
+const DAY: u64 = 24 * HOUR;
+const KEPT: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
+/// Progress that is not renewed for so long is that of a node that has died.
+const FRESH: Duration = Duration::from_secs(30);
+/// A run that failed is tried again after so many milliseconds.
+const AGAIN: u64 = HOUR / 4;
+/// A backup that has not begun so long after its time is missing.
+const LATE: u64 = 2 * HOUR;
+/// Packs are thinned out at most once in so long: it reads all lists.
+const THINNING: u64 = 7 * DAY;
+
+/// Only the node that runs the plan writes it.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct State {
+    pub(crate) last: Option<RunReport>,
+    pub(crate) last_good: Option<PointInfo>,
+    /// The newest point, and [`Plan::placed`] then.
+    pub(crate) last_point: Option<(u64, Timestamp)>,
+    pub(crate) rehearsal: Option<RehearsalReport>,
+    pub(crate) foreign: bool,
+    pub(crate) thinned: Timestamp,
+    /// The last wish for each [`Job`] that is over.
+    pub(crate) answered: [u64; 2],
+}
+
+impl State {
+    pub(crate) fn may_thin(&self, now: Timestamp) -> bool {
+        now.0.abs_diff(self.thinned.0) >= THINNING
+    }
+
+    /// The last run, unless it was good.
+    fn failure(&self) -> Option<&RunReport> {
+        self.last.as_ref().filter(|last| !last.point.as_ref().is_some_and(|point| point.complete))
+    }
+
+    /// Whether the last rehearsal has found damage that no run has seen to.
+    fn needs_mending(&self) -> bool {
+        let found = self.rehearsal.as_ref().filter(|one| !one.damaged.is_empty());
+        found.is_some_and(|found| self.last.as_ref().is_none_or(|last| last.began < found.ended))
+    }
+}
+
+fn key(plan: Uuid, what: u8) -> Vec<u8> {
+    [plan.as_bytes().as_slice(), &[what]].concat()
+}
+
+impl Plans {
+    fn noted<T: DeserializeOwned>(&self, plan: Uuid, what: u8) -> Option<T> {
+        serde_json::from_slice(&self.directory.ephemeral(SPACE, &key(plan, what))?).ok()
+    }
+
+    fn noting<T: Serialize>(&self, plan: Uuid, what: u8, value: Option<&T>) -> Change {
+        Change::PutEphemeral {
+            space: SPACE.to_owned(),
+            key: key(plan, what),
+            value: value.and_then(|value| serde_json::to_vec(value).ok()),
+            expires: self.env.clock.now().after(if what == PROGRESS { FRESH } else { KEPT }),
+            only_new: false,
+        }
+    }
+
+    pub(super) fn wishing(&self, plan: Uuid, job: Job) -> Change {
+        self.noting(plan, WISHES[job as usize], Some(&self.env.random.u64()))
+    }
+
+    pub(super) fn forgetting(&self, plan: Uuid) -> Vec<Change> {
+        let all = [STATE, PROGRESS].into_iter().chain(WISHES);
+        all.map(|what| self.noting::<()>(plan, what, None)).collect()
+    }
+
+    pub(crate) fn state(&self, plan: Uuid) -> State {
+        self.noted(plan, STATE).unwrap_or_default()
+    }
+
+    /// The last wish for a job; 0: none.
+    pub(crate) fn wish(&self, plan: Uuid, job: Job) -> u64 {
+        self.noted(plan, WISHES[job as usize]).unwrap_or(0)
+    }
+
+    pub(crate) async fn note_progress(&self, plan: Uuid, progress: &Progress) -> Result<()> {
+        self.change(actor(), vec![self.noting(plan, PROGRESS, Some(progress))]).await
+    }
+
+    /// A job is over.
+    pub(crate) async fn note_state(&self, plan: Uuid, state: &State) -> Result<()> {
+        let all = vec![self.noting(plan, STATE, Some(state)), self.noting::<()>(plan, PROGRESS, None)];
+        self.change(actor(), all).await
+    }
+
+    fn asked(&self, plan: Uuid, state: &State) -> Vec<Job> {
+        let is_open = |job: &Job| ![0, state.answered[*job as usize]].contains(&self.wish(plan, *job));
+        [Job::Backup, Job::Rehearsal].into_iter().filter(is_open).collect()
+    }
+
+    /// The first time of the timetable since the last point. One that has passed is made up.
+    fn planned(&self, plan: &Plan, state: &State) -> Option<Timestamp> {
+        let now = self.env.clock.now();
+        let last = state.last_good.as_ref().map_or(plan.since, |good| good.at.max(plan.since));
+        // a clock that was far ahead once must not stop all backups
+        let is_ahead = |at: Timestamp| at.0 > now.0 + DAY;
+        let last = match state.last_good.as_ref().map(|good| good.at).filter(|at| !is_ahead(*at)) {
+            sane if is_ahead(last) => sane.unwrap_or(Timestamp(now.0.saturating_sub(7 * DAY))),
+            _ => last,
+        };
+        plan.timetable.next(last, &self.zone).filter(|_| !plan.paused)
+    }
+
+    fn next(&self, plan: &Plan, state: &State) -> Option<Timestamp> {
+        let planned = self.planned(plan, state)?;
+        let Some(failure) = state.failure().filter(|last| last.ended <= self.env.clock.now()) else {
+            return Some(planned);
+        };
+        // each try that comes to its end is a point: not so many of those
+        let pause = if failure.point.is_some() || state.foreign { 4 * HOUR } else { AGAIN };
+        Some(Timestamp(failure.ended.0 + pause))
+    }
+
+    /// What a plan has to do now.
+    pub(crate) fn due(&self, plan: &Plan, state: &State) -> Option<Job> {
+        let now = self.env.clock.now();
+        if let Some(job) = self.asked(plan.id, state).first() {
+            return Some(*job);
+        }
+        let mends = state.needs_mending() && !plan.paused;
+        if mends || self.next(plan, state).is_some_and(|next| next <= now) {
+            return Some(Job::Backup);
+        }
+        // right after a backup, which is at a quiet time; after one that failed, the next night
+        let has_run = state.failure().is_none()
+            && state.last.as_ref().is_some_and(|last| now.0.abs_diff(last.ended.0) < HOUR);
+        let (last, days) = match &state.rehearsal {
+            Some(last) => (last.began, if last.passed { plan.rehearsal_days } else { 1 }),
+            None => (plan.placed, plan.rehearsal_days.min(2)),
+        };
+        let is_time = now.0.abs_diff(last.0) + 4 * HOUR >= u64::from(days) * DAY;
+        (has_run && is_time && plan.rehearsal_days > 0 && !plan.paused).then_some(Job::Rehearsal)
+    }
+
+    pub(super) fn view_of(&self, plan: Plan) -> PlanView {
+        let (state, progress) = (self.state(plan.id), self.noted::<Progress>(plan.id, PROGRESS));
+        PlanView {
+            next: self.next(&plan, &state),
+            asked: self.asked(plan.id, &state),
+            troubles: self.troubles_of(&plan, &state, progress.as_ref()),
+            progress,
+            id: plan.id,
+            name: plan.name,
+            place: plan.location.to_string(),
+            location: plan.location,
+            timetable: plan.timetable,
+            zone: self.zone.iana_name().unwrap_or("UTC").to_owned(),
+            retention: plan.retention,
+            rehearsal_days: plan.rehearsal_days,
+            paused: plan.paused,
+            last: state.last,
+            last_good: state.last_good,
+            rehearsal: state.rehearsal,
+            foreign: state.foreign,
+        }
+    }
+
+    /// What needs attention, of all plans.
+    pub fn troubles(&self) -> Vec<Trouble> {
+        self.list().into_iter().flat_map(|plan| plan.troubles).collect()
+    }
+
+    fn troubles_of(&self, plan: &Plan, state: &State, progress: Option<&Progress>) -> Vec<Trouble> {
+        let (name, mut all) = (&plan.name, Vec::new());
+        let mut add = |key: String, grave, title: &str, message: String, remedy: &str| {
+            let (key, title) = (format!("backup {} {key}", plan.id), title.to_owned());
+            all.push(Trouble { key, grave, title, message, remedy: remedy.to_owned() });
+        };
+        let shown = |at| local(at, &self.zone).map(|at| at.strftime("%Y-%m-%d %H:%M").to_string());
+        let (good, since) = match &state.last_good {
+            Some(good) => (good.id, format!("the last good one is of {}", shown(good.at).unwrap_or_default())),
+            None => (0, "there is no good one yet".to_owned()),
+        };
+        let is_late = self.planned(plan, state).is_some_and(|at| at.0 + LATE < self.env.clock.now().0);
+        match state.failure().filter(|_| !(plan.paused && state.foreign)) {
+            Some(_) if state.foreign => add(
+                format!("foreign {good}"),
+                true,
+                "No backups are made",
+                format!("the backup {name:?} is not made: another cluster writes to {}", plan.location),
+                "If that cluster is gone for good, take the plan over on the page Backup. If this one is only a trial, pause the plan.",
+            ),
+            Some(RunReport { error: Some(why), .. }) => add(
+                format!("failed {good}"),
+                true,
+                "A backup has failed",
+                format!("the backup {name:?} has failed, and {since}: {why}"),
+                "Unless the plan is paused, it is tried again every 15 minutes and goes on where it stopped.",
+            ),
+            Some(RunReport { missed, .. }) => add(
+                format!("incomplete {good}"),
+                true,
+                "A backup lacks something",
+                format!("the backup {name:?} lacks something, and {since}: {}", few(missed)),
+                "Look at the stores on the page Cluster. All other mail was saved.",
+            ),
+            None if is_late && progress.is_none_or(|one| one.job != Job::Backup) => add(
+                format!("missing {good}"),
+                true,
+                "A backup is missing",
+                format!("the backup {name:?} was not made at its time, and {since}"),
+                "It is made up as soon as the cluster has a majority and no other plan runs.",
+            ),
+            None => {}
+        }
+        let Some(last) = state.last.as_ref() else { return all };
+        if !last.damaged.is_empty() && last.point.is_some() {
+            add(
+                format!("damaged {}", blake3::hash(last.damaged.concat().as_bytes())),
+                false,
+                "Files of a backup were missing or damaged",
+                format!("files of the backup {name:?} were missing or damaged: {}", few(&last.damaged)),
+                "What the server still has was sent again; older restore points may lack what was deleted since. Check the disks there, and who can write to them.",
+            );
+        }
+        if let Some(newest) = last.lacking.last() {
+            add(
+                format!("lacking {newest}"),
+                false,
+                "Older restore points lack files",
+                format!("{} older restore points of the backup {name:?} lack files", last.lacking.len()),
+                "The rest of them can be restored. If you have a copy of the place, put the files back.",
+            );
+        }
+        if let Some(why) = &last.untidy {
+            add(
+                format!("untidy {}", state.thinned.0),
+                false,
+                "Old backups are not removed",
+                format!("the backup {name:?} was made, but old ones were not removed: {why}"),
+                "The next run tries again. The plan's user needs the right to delete there.",
+            );
+        }
+        if let Some(failed) = state.rehearsal.as_ref().filter(|one| !one.passed) {
+            let what = [failed.error.as_slice(), &failed.damaged, &failed.differences].concat();
+            let is_mended = !failed.damaged.is_empty() && !state.needs_mending() && state.failure().is_none();
+            add(
+                format!("rehearsal {}", blake3::hash(what.concat().as_bytes())),
+                !is_mended,
+                "The rehearsal of a backup has failed",
+                format!("the rehearsal of the backup {name:?} has failed: {}", few(&what)),
+                match is_mended {
+                    true => "A backup since has sent again what was damaged. Rehearse once more to be sure.",
+                    false => "The next backup sends again what is damaged. Rehearse once more after it.",
+                },
+            );
+        }
+        all
+    }
+}
+
+fn actor() -> Actor {
+    Actor::System("backups".into())
+}
+
+fn few(lines: &[String]) -> String {
+    let more = if lines.len() > 3 { "; and more" } else { "" };
+    format!("{}{more}", lines[..lines.len().min(3)].join("; "))
+}

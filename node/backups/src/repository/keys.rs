@@ -1,0 +1,142 @@
+//! The key of a repository: random, and on the target only wrapped by the passphrase. Each file has a key of its own, made of that
+//! one and the file's path: no file can stand in for another.
+
+use bytes::Bytes;
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+use crate::{BackupError, Result, file::seal};
+
+/// What a wrapped key begins with.
+const MAGIC: &[u8; 24] = b"posthouse repository 1\r\n";
+/// What it has in common with later formats.
+const FAMILY: &[u8] = b"posthouse repository ";
+/// Bytes that sealing adds.
+pub(crate) const SEAL: usize = NONCE_LEN + 16;
+/// Where the parts of a wrapped key begin: its number, the salt, the sealed key, the proof by the key, the sum of all before.
+const NUMBER: usize = MAGIC.len();
+const SALT: usize = NUMBER + 8;
+const KEY: usize = SALT + 16;
+const PROOF: usize = KEY + 32 + SEAL;
+const SUM: usize = PROOF + 32;
+/// Bytes of a wrapped key.
+const WRAPPED: usize = SUM + 32;
+
+/// Opens a repository.
+#[derive(Clone)]
+pub(crate) struct Key(Zeroizing<[u8; 32]>);
+
+/// Opens one file.
+pub(crate) struct FileKey(LessSafeKey);
+
+/// A key under a passphrase.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Wrapped(Vec<u8>);
+
+impl Key {
+    pub(crate) fn random() -> Self {
+        Self(Zeroizing::new(rand::random()))
+    }
+
+    pub(crate) fn of(bytes: &[u8]) -> Option<Self> {
+        Some(Self(Zeroizing::new(bytes.try_into().ok()?)))
+    }
+
+    pub(crate) fn bytes(&self) -> &[u8] {
+        self.0.as_slice()
+    }
+
+    fn derive(&self, purpose: &str, of: &[u8]) -> blake3::Hash {
+        blake3::keyed_hash(&blake3::derive_key(purpose, self.bytes()), of)
+    }
+
+    /// Tells repositories apart; no secret.
+    pub(crate) fn name(&self) -> String {
+        self.derive("posthouse repository name", &[]).to_hex()[..16].to_owned()
+    }
+
+    pub(crate) fn of_file(&self, path: &str) -> Result<FileKey> {
+        let key = self.derive("posthouse repository file", path.as_bytes());
+        let key = UnboundKey::new(&AES_256_GCM, key.as_bytes()).map_err(BackupError::storage)?;
+        Ok(FileKey(LessSafeKey::new(key)))
+    }
+
+    fn proof(&self, of: &[u8]) -> blake3::Hash {
+        self.derive("posthouse repository wrapped key", of)
+    }
+
+    /// Of two wrapped keys the one with the higher `number` counts.
+    pub(crate) async fn wrap(&self, passphrase: &str, number: u64) -> Result<Wrapped> {
+        let salt: [u8; KEY - SALT] = rand::random();
+        let mut bytes = [MAGIC.as_slice(), &number.to_be_bytes(), &salt].concat();
+        stretch(passphrase, &salt).await?.seal(self.bytes(), &mut bytes)?;
+        bytes.extend(*self.proof(&bytes).as_bytes());
+        bytes.extend(*blake3::hash(&bytes).as_bytes());
+        Ok(Wrapped(bytes))
+    }
+
+    /// Whether somebody who had this key has wrapped it so.
+    pub(crate) fn is_in(&self, wrapped: &Wrapped) -> bool {
+        wrapped.0.len() == WRAPPED && self.proof(&wrapped.0[..PROOF]) == wrapped.0[PROOF..SUM]
+    }
+}
+
+async fn stretch(passphrase: &str, salt: &[u8]) -> Result<FileKey> {
+    let (passphrase, salt) = (Zeroizing::new(passphrase.to_owned()), salt.to_vec());
+    crate::blocking(move || seal::key(&passphrase, &salt)).await.map(FileKey)
+}
+
+impl Wrapped {
+    /// `None`: it is damaged.
+    pub(crate) fn read(bytes: &[u8]) -> Result<Option<Self>> {
+        // later formats end with such a sum too
+        let Some((front, sum)) = bytes.split_last_chunk::<32>() else { return Ok(None) };
+        match blake3::hash(front) == *sum && front.starts_with(FAMILY) {
+            true if !front.starts_with(MAGIC) => Err(BackupError::Newer),
+            is_whole => Ok((is_whole && bytes.len() == WRAPPED).then(|| Self(bytes.to_vec()))),
+        }
+    }
+
+    pub(crate) fn bytes(&self) -> Bytes {
+        Bytes::copy_from_slice(&self.0)
+    }
+
+    pub(crate) fn number(&self) -> u64 {
+        let bytes = self.0.get(NUMBER..SALT).and_then(|bytes| bytes.try_into().ok());
+        bytes.map_or(0, u64::from_be_bytes)
+    }
+
+    /// `None`: that is not its passphrase.
+    pub(crate) async fn open(&self, passphrase: &str) -> Result<Option<Key>> {
+        let (Some(salt), Some(sealed)) = (self.0.get(SALT..KEY), self.0.get(KEY..PROOF)) else {
+            return Ok(None);
+        };
+        let key = stretch(passphrase, salt).await?.open(sealed).map(Zeroizing::new);
+        Ok(key.and_then(|key| Key::of(&key)))
+    }
+}
+
+impl FileKey {
+    /// Appends [`SEAL`] bytes more than `plain` has.
+    pub(crate) fn seal(&self, plain: &[u8], out: &mut Vec<u8>) -> Result<()> {
+        let nonce: [u8; NONCE_LEN] = rand::random();
+        out.extend_from_slice(&nonce);
+        let from = out.len();
+        out.extend_from_slice(plain);
+        let nonce = Nonce::assume_unique_for_key(nonce);
+        let tag = self.0.seal_in_place_separate_tag(nonce, Aad::empty(), &mut out[from..]);
+        out.extend_from_slice(tag.map_err(BackupError::storage)?.as_ref());
+        Ok(())
+    }
+
+    /// `None`: it is not what was written.
+    pub(crate) fn open(&self, sealed: &[u8]) -> Option<Vec<u8>> {
+        let (nonce, rest) = sealed.split_first_chunk()?;
+        let mut plain = rest.to_vec();
+        let nonce = Nonce::assume_unique_for_key(*nonce);
+        let length = self.0.open_in_place(nonce, Aad::empty(), &mut plain).ok()?.len();
+        plain.truncate(length);
+        Some(plain)
+    }
+}

@@ -1,0 +1,82 @@
+//! Which restore points stay.
+
+use std::collections::BTreeSet;
+
+use jiff::{civil::Date, tz::TimeZone};
+use posthouse_cluster::Timestamp;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::timetable::local;
+
+/// Which restore points stay. Only days, weeks and months that have one count: while no backups are made, none goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = BackupRetention)]
+pub struct Retention {
+    /// All of so many days.
+    pub days: u32,
+    /// The last one of each of so many weeks.
+    pub weeks: u32,
+    /// The last one of each of so many months.
+    pub months: u32,
+}
+
+impl Default for Retention {
+    fn default() -> Self {
+        Self { days: 14, weeks: 8, months: 12 }
+    }
+}
+
+impl Retention {
+    /// What is wrong with it, if anything.
+    pub(crate) fn problem(&self) -> Option<&'static str> {
+        (self.days > 366 || self.weeks > 260 || self.months > 240)
+            .then_some("at most 366 days, 260 weeks and 240 months are kept")
+    }
+
+    /// Of points (number, time, whether complete; the oldest first) those that stay. The last complete one always does. One that lacks
+    /// something displaces no other, and goes when the days have passed it, or so many more that lack something.
+    pub(crate) fn kept(&self, points: &[(u64, Timestamp, bool)], zone: &TimeZone) -> BTreeSet<u64> {
+        let mut kept = BTreeSet::new();
+        let (mut days, mut poor_days) = (BTreeSet::new(), BTreeSet::new());
+        let (mut weeks, mut months) = (BTreeSet::new(), BTreeSet::new());
+        for (id, at, complete) in points.iter().rev() {
+            let day = local(*at, zone).map_or(Date::MIN, |at| at.date());
+            let is_last = kept.is_empty() || (*complete && days.is_empty());
+            let mut stays = is_last;
+            if *complete {
+                let week = (day.iso_week_date().year(), day.iso_week_date().week());
+                days.insert(day);
+                stays |= days.len() <= self.days as usize;
+                stays |= weeks.insert(week) && weeks.len() <= self.weeks as usize;
+                stays |= months.insert(day.first_of_month()) && months.len() <= self.months as usize;
+            } else {
+                stays |= poor_days.insert(day) && poor_days.union(&days).count() <= self.days as usize;
+            }
+            kept.extend(stays.then_some(*id));
+        }
+        kept
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Points of these days after Monday, 5 January 2026; those that stay.
+    fn kept(retention: Retention, days: impl Iterator<Item = (u64, bool)>) -> Vec<u64> {
+        let point = |(day, good)| (day, Timestamp(1_767_574_800_000 + day * 86_400_000), good);
+        retention.kept(&days.map(point).collect::<Vec<_>>(), &TimeZone::UTC).into_iter().collect()
+    }
+
+    #[test]
+    fn days_weeks_and_months_stay_and_always_the_last_good_one() {
+        let some = Retention { days: 2, weeks: 3, months: 3 };
+        // 31 January, 28 February, two Sundays, two days
+        assert_eq!(kept(some, (0..=73).map(|day| (day, true))), [26, 54, 62, 69, 72, 73]);
+        assert_eq!(kept(some, [(0, true), (400, true)].into_iter()), [0, 400], "a pause costs none");
+        let none = Retention { days: 0, weeks: 0, months: 0 };
+        assert_eq!(kept(none, (0..9).map(|day| (day, day < 4))), [3, 8]);
+        assert_eq!(kept(some, (0..9).map(|day| (day, day < 4))), [2, 3, 7, 8]);
+    }
+}

@@ -1,0 +1,249 @@
+//! One run of a plan: mend what is hurt, save what is new, check, write the point, make room.
+
+mod known;
+mod label;
+mod mend;
+mod packer;
+mod prune;
+mod save;
+
+use std::{
+    collections::{BTreeSet, HashMap, HashSet},
+    path::Path,
+    sync::atomic::Ordering,
+};
+
+use bytes::Bytes;
+use jiff::tz::TimeZone;
+use parking_lot::Mutex;
+use tokio::io::AsyncReadExt;
+
+use self::{known::Known, packer::Packer};
+use crate::{
+    Address, BackupError, Holder, Parts, Point, PointInfo, Progress, Repository, Result, Retention,
+    RunReport, SavedMailbox,
+    file::{Start, make::copy_directory},
+    mailbox::Source,
+    mailboxes,
+    repository::{Turn, keys::Wrapped, pack::PackId, packs::Inventory},
+    views::note,
+};
+
+/// Bytes with which a pack is full: large enough for 1 TB to be 65,000 files, small enough to be sent again.
+pub(crate) const PACK: usize = 16 << 20;
+/// Bytes of the directory in one part: pages that do not change are not sent again.
+const PART: u64 = 64 << 10;
+
+/// What a run is to do.
+pub(crate) struct Order<'a> {
+    pub(crate) parts: &'a Parts,
+    pub(crate) start: Start,
+    /// The key as it is to lie at the target.
+    pub(crate) wrapped: &'a Wrapped,
+    /// For what this node keeps about the repository.
+    pub(crate) folder: &'a Path,
+    pub(crate) retention: Retention,
+    pub(crate) zone: &'a TimeZone,
+    /// The newest point that the cluster knows of.
+    pub(crate) last_point: Option<u64>,
+    /// Whether all lists may be read, to free what single messages take.
+    pub(crate) may_thin: bool,
+    /// See [`PACK`].
+    pub(crate) pack: usize,
+    pub(crate) progress: &'a Mutex<Progress>,
+}
+
+struct Run<'a> {
+    order: &'a Order<'a>,
+    repository: &'a Repository,
+    turn: Turn,
+    packer: Packer,
+    /// Packs that may lack something.
+    hurt: BTreeSet<PackId>,
+    report: &'a mut RunReport,
+    has_thinned: bool,
+}
+
+/// Makes a restore point. `report` says how far it came, also after an error. Returns whether packs were thinned out.
+pub(crate) async fn run(
+    repository: &Repository,
+    order: &Order<'_>,
+    report: &mut RunReport,
+) -> Result<bool> {
+    let cluster = order.parts.directory.cluster_id().unwrap_or_default();
+    order.progress.lock().step = "looking at the place".into();
+    let wrapped = repository.newest_key(order.wrapped).await?;
+    repository.is_of(cluster).await?;
+    // before anything is written: a shorter retention is the way out of a full target. What cannot be removed is told afterwards.
+    match make_room(repository, order).await {
+        Ok(removed) => report.removed = removed,
+        Err(error) => tracing::debug!(target: "debug", %error, "no room is made before a backup"),
+    }
+    let turn = repository.take_turn(cluster, false).await?;
+    for path in repository.keep_key(&wrapped).await? {
+        if order.last_point.is_some() {
+            note(&mut report.damaged, &path);
+        }
+    }
+    tokio::fs::create_dir_all(order.folder).await?;
+    let packer = Packer::new(repository.clone(), Known::open(order.folder).await?, order.pack);
+    let hurt = BTreeSet::new();
+    let mut run = Run { order, repository, turn, packer, hurt, report, has_thinned: false };
+    let made = run.make_point(cluster).await;
+    if made.is_ok() {
+        let tidied = run.finish().await;
+        run.report.untidy = tidied.err().map(|error| error.to_string());
+    }
+    run.report.sent += run.packer.sent;
+    made.map(|()| run.has_thinned)
+}
+
+/// Removes points whose time is over, and packs that only they had; not what a run that was cut off has brought.
+async fn make_room(repository: &Repository, order: &Order<'_>) -> Result<u64> {
+    let (heads, removed, theirs) = prune::expire(repository, order).await?;
+    let theirs = &theirs - &prune::needed(&heads);
+    for pack in theirs {
+        for file in repository.files_of(pack, true).await? {
+            repository.remove(&file.path()).await?;
+        }
+    }
+    Ok(removed)
+}
+
+impl Run<'_> {
+    fn step(&self, step: &str) {
+        self.order.progress.lock().step = step.into();
+    }
+
+    fn miss(&mut self, what: &str) {
+        note(&mut self.report.missed, what);
+    }
+
+    fn count_read(&mut self, bytes: u64) {
+        self.report.read += bytes;
+        self.order.progress.lock().bytes += bytes;
+    }
+
+    /// Only as long as nobody else may count on the file.
+    async fn remove(&mut self, path: &str) -> Result<()> {
+        self.repository.check_turn(self.turn).await?;
+        self.repository.remove(path).await
+    }
+
+    async fn make_point(&mut self, cluster: u128) -> Result<()> {
+        self.mend_points().await?;
+        let heads = self.repository.heads().await?;
+        let before = match heads.last() {
+            Some(head) => Some(self.repository.point(head.info.id).await?),
+            None => None,
+        };
+        if let Some(before) = &before {
+            self.miss_points(before).await?;
+        }
+        let by_last = heads.last().map(|head| head.packs.clone()).unwrap_or_default();
+        let inventory = self.survey(&prune::needed(&heads), &by_last).await?;
+        self.step("saving");
+        let directory = self.directory().await?;
+        // the numbers of another cluster's mailboxes say nothing about ours
+        let mailboxes = self.mailboxes(before.as_deref().filter(|one| one.cluster == cluster)).await?;
+        self.packer.flush().await?;
+        self.step("checking");
+        let at = self.order.start.at;
+        let last = self.repository.point_files().await?.into_keys().max().max(self.order.last_point);
+        let info = PointInfo {
+            id: at.0.max(last.map_or(0, |last| last + 1)),
+            at,
+            mailboxes: mailboxes.len() as u64,
+            messages: mailboxes.iter().map(|one| one.messages).sum(),
+            bytes: mailboxes.iter().map(|one| one.bytes).sum(),
+            complete: self.report.missed.is_empty(),
+        };
+        let earlier = heads.iter().map(|one| (one.info.id, one.info.at, one.info.complete)).collect();
+        let start = self.order.start.clone();
+        let point = Point { info: info.clone(), mailboxes, cluster, start, directory, earlier };
+        self.check(&point, &inventory).await?;
+        self.report.sent += self.repository.write_point(point).await?;
+        self.report.point = Some(info);
+        Ok(())
+    }
+
+    /// Whether all that the point relies on is there, and all files that were counted on still are.
+    async fn check(&mut self, point: &Point, before: &Inventory) -> Result<()> {
+        let now = self.repository.inventory().await?;
+        self.repository.check_turn(self.turn).await?;
+        for pack in point.packs() {
+            let has_all = before.of(pack).iter().all(|file| now.of(pack).contains(file));
+            let is_whole = has_all && !now.of(pack).is_empty() && !now.misshapen.contains(&pack);
+            // a mailbox that could not be read was not mended either
+            let is_excused = !point.info.complete && self.hurt.contains(&pack);
+            if !is_whole && !is_excused {
+                self.repository.note_damage(pack);
+                let text = format!("{} has gone while the backup was made", pack.shown());
+                return Err(BackupError::Unavailable(text));
+            }
+        }
+        Ok(())
+    }
+
+    async fn finish(&mut self) -> Result<()> {
+        self.step("tidying up");
+        for pack in self.hurt.clone() {
+            // in one file again, so that a listing shows when it is gone
+            if self.repository.files_of(pack, true).await?.len() > pack.copies() {
+                self.rewrite(pack, |_| true).await?;
+            }
+            if self.report.missed.is_empty() {
+                self.repository.unmark(pack).await?;
+            }
+        }
+        let pruned = self.prune().await;
+        self.repository.report_damage().await.and(pruned)
+    }
+
+    async fn directory(&mut self) -> Result<Vec<Address>> {
+        let copy = self.order.folder.join("directory.copy");
+        let (mut file, mut parts) = (copy_directory(self.order.parts, copy).await?, Vec::new());
+        loop {
+            let mut part = Vec::new();
+            if (&mut file).take(PART).read_to_end(&mut part).await? == 0 {
+                return Ok(parts);
+            }
+            parts.push(self.packer.list(&Bytes::from(part)).await?);
+        }
+    }
+
+    /// One that cannot be read stays as it was in the point before: a store that is away must not cost all others their backup.
+    async fn mailboxes(&mut self, before: Option<&Point>) -> Result<Vec<SavedMailbox>> {
+        let parts = self.order.parts;
+        let before = before.into_iter().flat_map(|point| &point.mailboxes);
+        let before: HashMap<_, _> = before.map(|one| (one.id, one)).collect();
+        let (all, unlisted) = mailboxes::all(parts).await;
+        self.order.progress.lock().mailboxes = all.len() as u64;
+        let (mut saved, mut away) = (Vec::new(), HashSet::new());
+        for one in &all {
+            let source = Source::new(&parts.stores, &parts.env, one.id, one.store);
+            let before = before.get(&one.id).copied();
+            let done = match away.contains(&source.store()) && !parts.stores.answers(source.store()) {
+                true => Err(BackupError::unavailable("its store does not answer")),
+                false => self.save(&source, &one.whose, before).await,
+            };
+            self.report.questions += source.questions.load(Ordering::Relaxed);
+            match done {
+                Ok(done) => saved.extend(done),
+                Err(BackupError::Unavailable(why)) => {
+                    away.insert(source.store());
+                    self.miss(&format!("{}: {why}", one.whose.shown()));
+                    saved.extend(before.cloned());
+                }
+                Err(error) => return Err(error),
+            }
+            self.order.progress.lock().done += 1;
+        }
+        if let Some(error) = unlisted {
+            self.miss(&error.to_string());
+            let volumes = before.into_values().filter(|one| one.whose.holder == Holder::Archive);
+            saved.extend(volumes.cloned());
+        }
+        Ok(saved)
+    }
+}

@@ -1,0 +1,121 @@
+//! Which pack has which hash, so that nothing is sent twice. A file on the node and no more than a cache: it follows the listing of the
+//! target, reading does not need it, and without it only the tables of the packs are read again.
+
+use std::{
+    collections::{HashMap, HashSet},
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use parking_lot::Mutex;
+use posthouse_store::BodyHash;
+use rusqlite::{Connection, OptionalExtension, params};
+
+use crate::{
+    BackupError, Result, blocking,
+    repository::pack::{PackFile, PackId},
+};
+
+/// Numbers of files are never given again: hashes of a file that is gone lead nowhere until they are swept.
+const TABLES: &str = "
+    PRAGMA journal_mode = WAL;
+    PRAGMA synchronous = NORMAL;
+    PRAGMA cache_size = -16000;
+    CREATE TABLE IF NOT EXISTS files (
+        id INTEGER PRIMARY KEY AUTOINCREMENT, path TEXT NOT NULL UNIQUE, pack INTEGER NOT NULL);
+    CREATE TABLE IF NOT EXISTS hashes (hash BLOB PRIMARY KEY, file INTEGER NOT NULL) WITHOUT ROWID;
+";
+
+/// See the module. Cheap to clone.
+#[derive(Clone)]
+pub(super) struct Known {
+    db: Arc<Mutex<Connection>>,
+    path: PathBuf,
+}
+
+fn discard(path: &Path) {
+    for ending in ["db-wal", "db-shm", "db"] {
+        let _ = std::fs::remove_file(path.with_extension(ending));
+    }
+}
+
+impl Known {
+    pub(super) async fn open(folder: &Path) -> Result<Self> {
+        let path = folder.join("known.db");
+        blocking(move || {
+            let open = || Connection::open(&path).and_then(|db| db.execute_batch(TABLES).map(|()| db));
+            let db = open().or_else(|_| {
+                discard(&path);
+                open()
+            });
+            Ok(Self { db: Arc::new(Mutex::new(db.map_err(BackupError::storage)?)), path })
+        })
+        .await
+    }
+
+    /// After damage the next run begins with a new file.
+    async fn with<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let Self { db, path } = self.clone();
+        blocking(move || {
+            let mut db = db.lock();
+            let done = db.transaction().and_then(|step| {
+                let done = work(&step)?;
+                step.commit().map(|()| done)
+            });
+            done.inspect_err(|_| discard(&path)).map_err(BackupError::storage)
+        })
+        .await
+    }
+
+    /// Forgets all files but these; returns those of them that it does not know.
+    pub(super) async fn only(&self, there: Vec<PackFile>) -> Result<Vec<PackFile>> {
+        self.with(move |db| {
+            let mut there: HashMap<_, _> = there.into_iter().map(|one| (one.path(), one)).collect();
+            let mut all = db.prepare("SELECT path FROM files")?;
+            let all: Vec<String> = all.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
+            for path in all.iter().filter(|path| there.remove(*path).is_none()) {
+                db.prepare_cached("DELETE FROM files WHERE path = ?")?.execute([path])?;
+            }
+            Ok(there.into_values().collect())
+        })
+        .await
+    }
+
+    /// Forgets what a pack has.
+    pub(super) async fn forget(&self, pack: PackId) -> Result<()> {
+        let sql = "DELETE FROM files WHERE pack = ?";
+        self.with(move |db| db.execute(sql, [pack.0.cast_signed()]).map(drop)).await
+    }
+
+    pub(super) async fn add(&self, file: PackFile, hashes: Vec<BodyHash>) -> Result<()> {
+        self.with(move |db| {
+            let sql = "INSERT OR REPLACE INTO files (path, pack) VALUES (?, ?)";
+            let id = db.prepare_cached(sql)?.insert(params![file.path(), file.pack.0.cast_signed()])?;
+            let mut put = db.prepare_cached("INSERT OR REPLACE INTO hashes VALUES (?, ?)")?;
+            hashes.iter().try_for_each(|hash| put.execute(params![hash.0, id]).map(drop))
+        })
+        .await
+    }
+
+    pub(super) async fn find(&self, hashes: HashSet<BodyHash>) -> Result<HashMap<BodyHash, PackId>> {
+        self.with(move |db| {
+            let sql = "SELECT pack FROM hashes JOIN files ON id = file WHERE hash = ?";
+            let (mut ask, mut found) = (db.prepare_cached(sql)?, HashMap::new());
+            for hash in hashes {
+                let pack: Option<i64> = ask.query_row([hash.0], |row| row.get(0)).optional()?;
+                found.extend(pack.map(|pack| (hash, PackId(pack.cast_unsigned()))));
+            }
+            Ok(found)
+        })
+        .await
+    }
+
+    /// Frees the room of hashes that lead nowhere.
+    pub(super) async fn sweep(&self) -> Result<()> {
+        let sql = "DELETE FROM hashes WHERE file NOT IN (SELECT id FROM files)";
+        self.with(move |db| db.execute(sql, []).map(drop)).await
+    }
+}

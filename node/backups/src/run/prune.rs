@@ -1,0 +1,165 @@
+//! Making room: points whose time is over go first, then what only they relied on. So a cut anywhere leaves too much, never too little.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+use super::{Order, Run};
+use crate::{
+    Address, BackupError, Repository, Result, SavedFolder, SavedItem,
+    repository::{Head, pack::PackId},
+};
+
+/// A pack is written anew when less than so many hundredths of it are needed.
+const WORTH: u64 = 75;
+/// Bytes that a thing takes in a pack besides its own.
+const BESIDES: u64 = 64;
+
+/// What these points rely on.
+pub(super) fn needed(heads: &[Head]) -> BTreeSet<PackId> {
+    heads.iter().flat_map(|head| head.packs.iter().copied()).collect()
+}
+
+/// Removes the points whose time is over. Returns those that stay, how many went, and what those relied on.
+pub(super) async fn expire(repository: &Repository, order: &Order<'_>) -> Result<(Vec<Head>, u64, BTreeSet<PackId>)> {
+    let heads = repository.heads().await?;
+    let all: Vec<_> = heads.iter().map(|one| (one.info.id, one.info.at, one.info.complete)).collect();
+    let kept = order.retention.kept(&all, order.zone);
+    let (stay, go): (Vec<_>, Vec<_>) = heads.into_iter().partition(|one| kept.contains(&one.info.id));
+    for head in &go {
+        repository.remove_point(head.info.id).await?;
+    }
+    Ok((stay, go.len() as u64, needed(&go)))
+}
+
+/// Which things are needed, in 32 bits for each. Now and then one counts as needed that is not; never the other way.
+struct Marks(Vec<u64>);
+
+impl Marks {
+    fn place(&self, Address { pack, hash }: Address) -> (usize, u64) {
+        let number = hash.0.first_chunk().map_or(0, |first| u64::from_le_bytes(*first)) ^ pack.0;
+        ((number >> 6) as usize % self.0.len(), 1 << (number & 63))
+    }
+
+    fn has(&self, address: Address) -> bool {
+        let (word, bit) = self.place(address);
+        self.0[word] & bit != 0
+    }
+
+    /// Whether it is new.
+    fn set(&mut self, address: Address) -> bool {
+        let ((word, bit), is_new) = (self.place(address), !self.has(address));
+        self.0[word] |= bit;
+        is_new
+    }
+}
+
+/// What all points need.
+struct Needs {
+    marks: Marks,
+    /// About so many bytes of each pack.
+    bytes: HashMap<PackId, u64>,
+    lists: HashSet<Address>,
+    /// Packs of which it cannot be told, since a list is lost.
+    spared: HashSet<PackId>,
+}
+
+impl Needs {
+    fn add(&mut self, address: Address, bytes: u64) {
+        if self.marks.set(address) {
+            *self.bytes.entry(address.pack).or_default() += bytes + BESIDES;
+        }
+    }
+
+    /// A list that was not read before. `packs`: what it names.
+    async fn list<T: serde::de::DeserializeOwned>(
+        &mut self,
+        repository: &Repository,
+        list: Address,
+        packs: &[PackId],
+    ) -> Result<Vec<T>> {
+        if !self.lists.insert(list) {
+            return Ok(Vec::new());
+        }
+        match repository.body(list).await {
+            Ok(bytes) => {
+                self.add(list, bytes.len() as u64);
+                crate::repository::point::decode(&bytes)
+            }
+            Err(BackupError::Lost(_)) => {
+                self.spared.extend(packs);
+                Ok(Vec::new())
+            }
+            Err(error) => Err(error),
+        }
+    }
+}
+
+impl Run<'_> {
+    /// After a point was written: removes what is over, and what runs that were cut off have left.
+    pub(super) async fn prune(&mut self) -> Result<()> {
+        self.repository.check_turn(self.turn).await?;
+        let (heads, removed, _) = expire(self.repository, self.order).await?;
+        self.report.removed += removed;
+        let (needed, inventory) = (needed(&heads), self.repository.inventory().await?);
+        let lacks = |head: &&Head| head.packs.iter().any(|pack| inventory.of(*pack).is_empty());
+        self.report.lacking = heads.iter().filter(lacks).map(|head| head.info.id).collect();
+        // one of which both copies are damaged goes with the points before it
+        let oldest = heads.first().map(|head| head.info.id);
+        for id in self.repository.point_files().await?.into_keys().filter(|id| Some(*id) < oldest) {
+            self.repository.remove_point(id).await?;
+        }
+        let unneeded = inventory.files().filter(|file| !needed.contains(&file.pack));
+        let unneeded: Vec<_> = unneeded.map(|file| file.path()).collect();
+        for path in unneeded.iter().chain(&inventory.unfinished) {
+            self.remove(path).await?;
+        }
+        self.repository.clear_up(self.turn).await?;
+        let sizes = inventory.files().filter(|file| needed.contains(&file.pack));
+        self.report.stored = sizes.map(|file| file.size).sum();
+        if self.order.may_thin && self.report.removed > 0 {
+            self.step("making room");
+            self.thin(&heads).await?;
+            self.report.stored = self.repository.inventory().await?.files().map(|one| one.size).sum();
+            self.has_thinned = true;
+        }
+        Ok(())
+    }
+
+    /// Reads each list of each point once, and writes packs anew of which much is not needed any more.
+    async fn thin(&mut self, heads: &[Head]) -> Result<()> {
+        let most = heads.iter().map(|head| head.info.messages).max().unwrap_or(0);
+        let marks = Marks(vec![0; most as usize / 2 + (1 << 16)]);
+        let (bytes, lists, spared) = Default::default();
+        let (mut needs, repository) = (Needs { marks, bytes, lists, spared }, self.repository);
+        for head in heads {
+            let point = repository.point(head.info.id).await?;
+            for part in &point.directory {
+                // its size is not known here: too little makes a pack be looked at, no more
+                needs.add(*part, 0);
+            }
+            for mailbox in &point.mailboxes {
+                let folders: Vec<SavedFolder> = needs.list(repository, mailbox.list, &mailbox.packs).await?;
+                for piece in folders.iter().flat_map(|folder| &folder.pieces) {
+                    for one in needs.list::<SavedItem>(repository, piece.list, &piece.packs).await? {
+                        needs.add(one.address(), u64::from(one.item.size));
+                    }
+                }
+            }
+        }
+        let is_thin = |bytes: u64, of: u64| bytes * 100 < of * WORTH;
+        for (pack, files) in repository.inventory().await?.packs {
+            let bytes = needs.bytes.get(&pack).copied().unwrap_or(0);
+            let Some(file) = files.first().filter(|file| is_thin(bytes, file.size)) else { continue };
+            if needs.spared.contains(&pack) || repository.damage().contains(&pack) {
+                continue;
+            }
+            let Some(table) = repository.table(*file).await? else { continue };
+            let is_needed = |hash: &_| needs.marks.has(Address { pack, hash: *hash });
+            let needed = table.iter().filter(|(hash, _)| is_needed(hash));
+            let bytes = needed.map(|(_, at)| at.end - at.start).sum();
+            if is_thin(bytes, file.size - file.table) && repository.read_all(*file).await?.1 {
+                self.rewrite(pack, is_needed).await?;
+            }
+        }
+        self.packer.known.sweep().await
+    }
+}

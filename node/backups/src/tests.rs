@@ -1,0 +1,1 @@
+//! Plans from their first run to a restore.
