@@ -98,7 +98,7 @@ enum Command {
     Join(crate::join::JoinArguments),
     /// Where the services of this node listen. Also while it does not run.
     Ports(ports::PortsArguments),
-    /// Backups: take one, look at one, make a node of one.
+    /// Backups: by a timetable or into one file, and a node of one.
     #[command(subcommand)]
     Backup(backup::BackupCommand),
     /// Updates of the appliance.

@@ -5,12 +5,21 @@ use std::{fs, io, path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
-use posthouse_backups::file::{Contents, Restore, Start};
+use posthouse_backups::{
+    BackupError, Repository,
+    file::{Contents, Restore, Start},
+};
 use posthouse_cluster::{Environment, GroupId, Timestamp, env::BoxFuture};
 use posthouse_directory::Beginning;
 use posthouse_local::{Layout, NodeConfig, write_file};
-use posthouse_provisioning::{Password, web::Restorer};
-use tokio::{io::AsyncRead, sync::mpsc};
+use posthouse_provisioning::{
+    Password,
+    web::{Fetching, Restorer},
+};
+use tokio::{
+    io::AsyncRead,
+    sync::{mpsc, watch},
+};
 use tokio_util::io::StreamReader;
 use zeroize::Zeroizing;
 
@@ -37,6 +46,13 @@ impl FolderRestorer {
     pub(crate) fn new(layout: &Layout, config: &NodeConfig, lazy: &Arc<LazyOpen>) -> Self {
         Self { layout: layout.clone(), config: config.clone(), lazy: lazy.clone() }
     }
+
+    async fn close(&self) {
+        if let Some(open) = self.lazy.take().await {
+            let _ = open.node.shutdown().await;
+            open.links.stop().await;
+        }
+    }
 }
 
 impl Restorer for FolderRestorer {
@@ -47,18 +63,33 @@ impl Restorer for FolderRestorer {
     ) -> BoxFuture<Result<String, String>> {
         let this = self.clone();
         Box::pin(async move {
-            if let Some(open) = this.lazy.take().await {
-                let _ = open.node.shutdown().await;
-                open.links.stop().await;
-            }
+            this.close().await;
             let parts = futures_util::stream::unfold(parts, |mut parts| async move {
                 let part = tokio::time::timeout(SILENCE, parts.recv()).await.ok()??;
                 Some((Ok::<_, io::Error>(part), parts))
             });
             let input = StreamReader::new(Box::pin(parts));
-            let passphrase = passphrase.expose();
-            let restored = restore(&this.layout, &this.config, input, passphrase, &|_| {}).await;
+            let backup = Restore::open(input, passphrase.expose());
+            let restored = restore(&this.layout, &this.config, backup, &|_| {}).await;
             restored.map(|restored| restored.host).map_err(|error| format!("{error:#}"))
+        })
+    }
+
+    fn restore_point(
+        &self,
+        repository: Repository,
+        point: Option<u64>,
+        told: watch::Sender<Fetching>,
+    ) -> BoxFuture<Result<String, String>> {
+        let this = self.clone();
+        Box::pin(async move {
+            this.close().await;
+            let tell = |found: &Contents| told.send_modify(|state| state.bytes = found.bytes);
+            let backup = Restore::of_point(&repository, point);
+            let restored = restore(&this.layout, &this.config, backup, &tell).await;
+            let Restored { host, lost, .. } = restored.map_err(|error| format!("{error:#}"))?;
+            told.send_modify(|state| state.lost = lost);
+            Ok(host)
         })
     }
 }
@@ -74,6 +105,8 @@ pub(crate) struct Restored {
     pub(crate) at: Timestamp,
     /// What was in it.
     pub(crate) contents: Contents,
+    /// What a restore point should have had, and was missing or damaged.
+    pub(crate) lost: Vec<String>,
 }
 
 /// Makes the folder blank again if a restore into it was broken off. Blocks.
@@ -109,8 +142,7 @@ fn blank(layout: &Layout) -> io::Result<()> {
 pub(crate) async fn restore<R: AsyncRead + Unpin + Send>(
     layout: &Layout,
     config: &NodeConfig,
-    input: R,
-    passphrase: &str,
+    backup: impl Future<Output = Result<Restore<R>, BackupError>>,
     tell: &(dyn Fn(&Contents) + Send + Sync),
 ) -> Result<Restored> {
     if !config.host.is_empty() {
@@ -119,7 +151,7 @@ pub(crate) async fn restore<R: AsyncRead + Unpin + Send>(
             layout.data.display()
         );
     }
-    let mut backup = Restore::open(input, passphrase).await?;
+    let mut backup = backup.await?;
     let mark = layout.data.join(UNDER_WAY);
     write_file(&mark, b"", false)?;
     blank(layout)?;
@@ -165,7 +197,11 @@ async fn fill<R: AsyncRead + Unpin + Send>(
     stopped.context("what was restored cannot be written")?;
     config.save(&layout.data)?;
     let Start { host, domain, at, .. } = start;
-    Ok(Restored { host, domain, at, contents })
+    let lost = backup.lost();
+    for what in &lost {
+        tracing::error!(target: "error", "not restored, since it is missing or damaged: {what}");
+    }
+    Ok(Restored { host, domain, at, contents, lost })
 }
 
 /// Writes what the node needs before it can be opened.

@@ -3,20 +3,17 @@
 use std::sync::Arc;
 
 use posthouse_auth::Authenticator;
-use posthouse_cluster::{
-    Timestamp,
-    env::{BoxFuture, Environment},
-};
+use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{
-    Account, AccountId, Actor, AliasInfo, Change, ChangeError, Directory, Domain, DomainId,
-    GroupInfo, Kind, NodeInfo, Origin, Person, Rights, SourceId, SourceKind, SourceSpec, SourceTls,
-    State, StoreId, StoreInfo, User, fresh_id,
+    Account, AccountId, Actor, AliasInfo, Change, ChangeError, Domain, DomainId, GroupInfo, Kind,
+    NodeInfo, Origin, Person, Rights, SourceId, SourceKind, SourceSpec, SourceTls, State, StoreId,
+    StoreInfo, User, fresh_id,
 };
-use posthouse_store::{MailboxId, Quota, Request, Stores};
+use posthouse_store::{MailboxId, Quota, Request};
 
 use crate::{
-    Answers, DirectoryAnswers, DirectoryKind, GroupAnswers, Obstacle, Parts, Password, Problem, Tls,
-    UserAnswers, directory,
+    Answers, DirectoryAnswers, DirectoryKind, GroupAnswers, Obstacle, Parts, Password, Problem,
+    Tls, UserAnswers, directory,
 };
 
 /// Opens this node's parts as a new cluster of one. Called once answers are known to be good; calling it

@@ -21,10 +21,10 @@ pub use answers::{
     AliasAnswers, Answers, AnswersError, DirectoryAnswers, DirectoryJoinAnswers, DirectoryKind,
     GroupAnswers, Problem, Tls, UserAnswers,
 };
-pub use posthouse_backups::Parts;
 pub use apply::{ApplyError, Generated, Opener, Outcome, apply, apply_telling, source_spec};
 pub use check::{Check, CheckOutcome, Checker};
 pub use directory::{Obstacle, look_at_directory};
 pub use join::{JoinOutcome, Joiner, check_code, join};
 pub use password::Password;
 pub use port::PortProblem;
+pub use posthouse_backups::Parts;

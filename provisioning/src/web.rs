@@ -3,6 +3,7 @@
 
 mod door;
 mod restore;
+mod restore_point;
 mod types;
 
 use std::sync::{Arc, OnceLock};
@@ -23,6 +24,7 @@ use crate::{
 };
 use door::{Door, Knock};
 pub use restore::Restorer;
+pub use restore_point::Fetching;
 use types::{
     ChecksRequest, CodeAnswer, CodeRequest, DirectoryRequest, DoneAnswer, JoinRequest, LookAnswer,
     LookRequest, SetupRequest, StateAnswer,
@@ -41,6 +43,8 @@ pub struct WebSetup {
     restorer: OnceLock<Arc<dyn Restorer>>,
     /// The backup that is being restored.
     coming: tokio::sync::Mutex<Option<restore::Coming>>,
+    /// The restore point that is being fetched.
+    fetching: tokio::sync::watch::Sender<Fetching>,
     version: &'static str,
     suggested_host: String,
     done: watch::Sender<Option<String>>,
@@ -65,6 +69,7 @@ impl WebSetup {
             opener,
             joiner: OnceLock::new(),
             restorer: OnceLock::new(),
+            fetching: tokio::sync::watch::Sender::default(),
             coming: tokio::sync::Mutex::default(),
             version,
             suggested_host,
@@ -118,6 +123,7 @@ pub fn router(setup: Arc<WebSetup>) -> Router {
         .route("/api/v1/setup/join-code", post(join_code))
         .route("/api/v1/setup/join", post(join_cluster))
         .merge(restore::routes())
+        .merge(restore_point::routes())
         .layer(DefaultBodyLimit::max(MAX_BODY))
         .with_state(setup)
 }

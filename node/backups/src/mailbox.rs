@@ -9,9 +9,9 @@ use std::{
 use futures_util::stream::{self, StreamExt};
 use posthouse_cluster::{Environment, GroupId};
 use posthouse_store::{
-    BodyHash, Export, Exported, Folder, FolderId, FolderState, MailboxId, MailboxState, Message,
-    MoveStep, MovedEmail, MovedItem, ObjectRow, Position, Property, Refusal, Request, Response,
-    StoreError, Uid, FolderUse, Item, MailEnvelope, ModSeq, Stores, UidSet,
+    BodyHash, Export, Exported, Folder, FolderId, FolderState, FolderUse, Item, MailEnvelope,
+    MailboxId, MailboxState, Message, ModSeq, MoveStep, MovedEmail, MovedItem, ObjectRow, Position,
+    Property, Refusal, Request, Response, StoreError, Stores, Uid, UidSet,
 };
 
 use crate::BackupError;
@@ -93,7 +93,12 @@ fn unavailable(error: impl std::fmt::Display) -> BackupError {
 }
 
 impl<'a> Source<'a> {
-    pub(crate) fn new(stores: &'a Stores, env: &'a Environment, mailbox: MailboxId, store: Option<GroupId>) -> Self {
+    pub(crate) fn new(
+        stores: &'a Stores,
+        env: &'a Environment,
+        mailbox: MailboxId,
+        store: Option<GroupId>,
+    ) -> Self {
         Self { stores, env, mailbox, store, questions: AtomicU64::new(0) }
     }
 
@@ -142,7 +147,9 @@ impl<'a> Source<'a> {
     }
 
     /// Its numbers and folders; `None` if there is no such mailbox.
-    pub(crate) async fn outline(&self) -> Result<Option<(MailboxState, Vec<FolderState>)>, BackupError> {
+    pub(crate) async fn outline(
+        &self,
+    ) -> Result<Option<(MailboxState, Vec<FolderState>)>, BackupError> {
         match self.export(Export::Mailbox { mailbox: self.mailbox }).await? {
             Ok(Exported::Mailbox { state, folders }) => Ok(Some((state, folders))),
             Ok(_) => Err(unavailable("an answer of another kind")),
@@ -165,7 +172,8 @@ impl<'a> Source<'a> {
                 if known.get(&id) == Some(folder) && !read.contains_key(&id) {
                     continue;
                 }
-                let changes = read.entry(id).or_insert_with(|| Changes::after(known.get(&id), folder));
+                let changes =
+                    read.entry(id).or_insert_with(|| Changes::after(known.get(&id), folder));
                 if changes.seen.is_some_and(|seen| seen.1 != now.1) {
                     *changes = Changes::default();
                 }

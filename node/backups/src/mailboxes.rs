@@ -18,7 +18,11 @@ pub(crate) struct Listed {
 pub(crate) async fn all(parts: &Parts) -> (Vec<Listed>, Option<BackupError>) {
     let (directory, domains) = (&parts.directory, parts.directory.domains());
     let domain = |id: Option<DomainId>| {
-        domains.iter().find(|one| Some(one.id) == id).map(|one| one.name.clone()).unwrap_or_default()
+        domains
+            .iter()
+            .find(|one| Some(one.id) == id)
+            .map(|one| one.name.clone())
+            .unwrap_or_default()
     };
     let of_account = |account: &Account, holder: Holder| {
         let (name, domain) = (account.shown_name().to_owned(), domain(Some(account.domain)));
@@ -41,12 +45,16 @@ pub(crate) async fn all(parts: &Parts) -> (Vec<Listed>, Option<BackupError>) {
     let volumes = match parts.stores.volumes().await {
         Ok(volumes) => volumes,
         Err(error) => {
-            return (all, Some(BackupError::Unavailable(format!("the archive cannot be read: {error}"))));
+            return (
+                all,
+                Some(BackupError::Unavailable(format!("the archive cannot be read: {error}"))),
+            );
         }
     };
     for volume in volumes {
         let name = format!("archive of {}", volume.id.month());
-        let whose = Whose { holder: Holder::Archive, address: String::new(), name, domain: String::new() };
+        let whose =
+            Whose { holder: Holder::Archive, address: String::new(), name, domain: String::new() };
         all.push(Listed { id: volume.id, whose, store: Some(volume.store) });
     }
     (all, None)

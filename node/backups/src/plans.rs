@@ -80,7 +80,8 @@ impl Plans {
 
     pub(crate) fn all(&self) -> Vec<Plan> {
         let all = self.directory.documents(Space::BackupPlan, &[]);
-        let mut all: Vec<Plan> = all.iter().filter_map(|one| serde_json::from_str(&one.1).ok()).collect();
+        let mut all: Vec<Plan> =
+            all.iter().filter_map(|one| serde_json::from_str(&one.1).ok()).collect();
         all.sort_by(|a, b| a.name.cmp(&b.name));
         self.open.lock().retain(|id, _| all.iter().any(|plan| plan.id == *id));
         all
@@ -103,7 +104,9 @@ impl Plans {
 
     fn unseal(&self, context: &str, sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>> {
         let secret = self.auth.unseal(context, sealed).map(Zeroizing::new);
-        secret.ok_or_else(|| BackupError::storage("the secrets of the plan cannot be read: make it anew"))
+        secret.ok_or_else(|| {
+            BackupError::storage("the secrets of the plan cannot be read: make it anew")
+        })
     }
 
     fn key(&self, plan: &Plan) -> Result<Key> {
@@ -122,7 +125,8 @@ impl Plans {
         {
             return Ok(repository.clone());
         }
-        let repository = Repository::new(self.place(&plan.location, &plan.secret)?, self.key(&plan)?);
+        let repository =
+            Repository::new(self.place(&plan.location, &plan.secret)?, self.key(&plan)?);
         self.open.lock().insert(plan.id, (plan.location, plan.secret, repository.clone()));
         Ok(repository)
     }
@@ -133,7 +137,9 @@ impl Plans {
 
     fn check(&self, id: Uuid, input: &PlanInput) -> Result<()> {
         if self.directory.level() < LEVEL {
-            return Err(BackupError::unavailable("plans for backups need all nodes to have this release"));
+            return Err(BackupError::unavailable(
+                "plans for backups need all nodes to have this release",
+            ));
         }
         let (name, others) = (input.name.trim(), self.all());
         let others: Vec<_> = others.iter().filter(|plan| plan.id != id).collect();
@@ -164,7 +170,10 @@ impl Plans {
             (None, Some(same)) => same.secret.clone(),
             // the secret of one server is never shown to another
             (None, None) if location.needs_secret() => {
-                return Err(BackupError::Invalid("secret", "this place needs its password or secret key".into()));
+                return Err(BackupError::Invalid(
+                    "secret",
+                    "this place needs its password or secret key".into(),
+                ));
             }
             (None, None) => self.auth.seal(SECRET, &[]),
         };
@@ -172,9 +181,12 @@ impl Plans {
         let (key, wrapped) = match same.filter(|_| input.secret.is_none() && passphrase.is_none()) {
             // also while the place is away
             Some(same) => (same.key.clone(), same.wrapped.clone()),
-            None => self.settle(self.place(&location, &secret)?, before.as_ref(), passphrase).await?,
+            None => {
+                self.settle(self.place(&location, &secret)?, before.as_ref(), passphrase).await?
+            }
         };
-        let goes_on = before.as_ref().filter(|before| !before.paused && before.timetable == input.timetable);
+        let goes_on =
+            before.as_ref().filter(|before| !before.paused && before.timetable == input.timetable);
         let plan = Plan {
             id,
             name: input.name.trim().to_owned(),
@@ -221,7 +233,9 @@ impl Plans {
                 Some(found) => found,
                 None => Repository::begin(place, passphrase).await?,
             },
-            (None, None) => return Err(BackupError::Invalid("passphrase", "a plan needs a passphrase".into())),
+            (None, None) => {
+                return Err(BackupError::Invalid("passphrase", "a plan needs a passphrase".into()));
+            }
         };
         match repository.is_of(self.cluster()).await {
             Ok(()) => drop(repository.keep_key(&wrapped).await?),
@@ -234,7 +248,11 @@ impl Plans {
 
     async fn put(&self, actor: Actor, plan: &Plan, text: String) -> Result<()> {
         let value = Some(serde_json::to_string(plan).map_err(BackupError::storage)?);
-        let put = Change::PutDocument { space: Space::BackupPlan, key: plan.id.as_bytes().to_vec(), value };
+        let put = Change::PutDocument {
+            space: Space::BackupPlan,
+            key: plan.id.as_bytes().to_vec(),
+            value,
+        };
         self.change(actor, vec![put, Change::Audit(text)]).await
     }
 

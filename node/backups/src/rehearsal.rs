@@ -89,7 +89,9 @@ impl Rehearsal<'_> {
         self.directory(&point).await?;
         self.mailboxes(&point).await?;
         let (saved, back) = (&point.info, &*self.report);
-        if (saved.mailboxes, saved.messages, saved.bytes) != (back.mailboxes, back.messages, back.bytes) {
+        if (saved.mailboxes, saved.messages, saved.bytes)
+            != (back.mailboxes, back.messages, back.bytes)
+        {
             let line = format!("{} of {} messages came back", back.messages, saved.messages);
             self.report.differences.insert(0, line);
         }
@@ -154,7 +156,10 @@ impl Rehearsal<'_> {
             for (at, folder) in folders.into_iter().enumerate() {
                 for piece in folder.pieces {
                     if bytes > 0 && bytes + piece.bytes > self.slice {
-                        slice.push((mailbox.clone(), Some(std::mem::replace(&mut some, bare.clone()))));
+                        slice.push((
+                            mailbox.clone(),
+                            Some(std::mem::replace(&mut some, bare.clone())),
+                        ));
                         self.try_slice(point, std::mem::take(&mut slice)).await?;
                         bytes = 0;
                     }
@@ -172,7 +177,8 @@ impl Rehearsal<'_> {
     async fn try_slice(&mut self, point: &Arc<Point>, slice: Choice) -> Result<()> {
         clear(self.scratch).await?;
         tokio::fs::create_dir_all(self.scratch).await?;
-        let pieces = slice.iter().flat_map(|one| one.1.iter().flatten()).flat_map(|one| &one.pieces);
+        let pieces =
+            slice.iter().flat_map(|one| one.1.iter().flatten()).flat_map(|one| &one.pieces);
         // in the log and in the store; and mail must still find room
         let wanted = 3 * pieces.map(|piece| piece.bytes).sum::<u64>() + 4 * Store::RESERVE;
         if self.env.disk.free_space(self.scratch)? < wanted {
@@ -199,12 +205,19 @@ impl Rehearsal<'_> {
         node.shutdown().await.map_err(BackupError::storage)
     }
 
-    async fn compare(&mut self, stores: &Stores, mailbox: &SavedMailbox, saved: Vec<SavedFolder>) -> Result<()> {
+    async fn compare(
+        &mut self,
+        stores: &Stores,
+        mailbox: &SavedMailbox,
+        saved: Vec<SavedFolder>,
+    ) -> Result<()> {
         let source = Source::new(stores, self.env, mailbox.id, None);
         let back = source.index(&HashMap::new()).await?.map(|index| index.folders);
         let back = back.into_iter().flatten();
         let mut back: HashMap<_, _> = back.map(|one| (one.0.folder.id, one)).collect();
-        for SavedFolder { state, pieces, .. } in saved.iter().filter(|one| one.state.folder.is_there()) {
+        for SavedFolder { state, pieces, .. } in
+            saved.iter().filter(|one| one.state.folder.is_there())
+        {
             let name = &state.folder.name;
             let found = back.remove(&state.folder.id).filter(|one| one.0.folder.name == *name);
             let Some((_, Some(Changes { mut items, objects, .. }))) = found else {
@@ -222,11 +235,14 @@ impl Rehearsal<'_> {
                     Err(error) => return Err(error),
                 };
                 for some in portions(&saved, |one| one.item.size) {
-                    let (bodies, _) = source.bodies(&some.iter().map(|one| one.item.body).collect()).await?;
+                    let (bodies, _) =
+                        source.bodies(&some.iter().map(|one| one.item.body).collect()).await?;
                     for SavedItem { item, object, .. } in some {
                         let is_same = items.remove(&item.uid).as_ref() == Some(item)
                             && objects.get(&item.uid).copied() == object.as_ref()
-                            && bodies.get(&item.body).is_some_and(|body| hash_of(&body.0) == item.body);
+                            && bodies
+                                .get(&item.body)
+                                .is_some_and(|body| hash_of(&body.0) == item.body);
                         if is_same {
                             self.report.messages += 1;
                             self.report.bytes += u64::from(item.size);

@@ -23,10 +23,10 @@ use parking_lot::Mutex;
 use posthouse_places::{Entry, Fault, Place};
 use serde::de::DeserializeOwned;
 
-pub(crate) use self::{door::Turn, points::Head};
 pub use self::point::{
     Address, Holder, Piece, Point, PointInfo, SavedFolder, SavedItem, SavedMailbox, Whose,
 };
+pub(crate) use self::{door::Turn, points::Head};
 use self::{keys::Key, pack::PackId};
 use crate::{BackupError, Result};
 

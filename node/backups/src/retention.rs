@@ -49,9 +49,11 @@ impl Retention {
                 days.insert(day);
                 stays |= days.len() <= self.days as usize;
                 stays |= weeks.insert(week) && weeks.len() <= self.weeks as usize;
-                stays |= months.insert(day.first_of_month()) && months.len() <= self.months as usize;
+                stays |=
+                    months.insert(day.first_of_month()) && months.len() <= self.months as usize;
             } else {
-                stays |= poor_days.insert(day) && poor_days.union(&days).count() <= self.days as usize;
+                stays |=
+                    poor_days.insert(day) && poor_days.union(&days).count() <= self.days as usize;
             }
             kept.extend(stays.then_some(*id));
         }
@@ -74,7 +76,11 @@ mod tests {
         let some = Retention { days: 2, weeks: 3, months: 3 };
         // 31 January, 28 February, two Sundays, two days
         assert_eq!(kept(some, (0..=73).map(|day| (day, true))), [26, 54, 62, 69, 72, 73]);
-        assert_eq!(kept(some, [(0, true), (400, true)].into_iter()), [0, 400], "a pause costs none");
+        assert_eq!(
+            kept(some, [(0, true), (400, true)].into_iter()),
+            [0, 400],
+            "a pause costs none"
+        );
         let none = Retention { days: 0, weeks: 0, months: 0 };
         assert_eq!(kept(none, (0..9).map(|day| (day, day < 4))), [3, 8]);
         assert_eq!(kept(some, (0..9).map(|day| (day, day < 4))), [2, 3, 7, 8]);

@@ -1,7 +1,7 @@
 //! One run of a plan: mend what is hurt, save what is new, check, write the point, make room.
 
 mod known;
-mod label;
+pub(crate) mod label;
 mod mend;
 mod packer;
 mod prune;
@@ -145,11 +145,13 @@ impl Run<'_> {
         self.step("saving");
         let directory = self.directory().await?;
         // the numbers of another cluster's mailboxes say nothing about ours
-        let mailboxes = self.mailboxes(before.as_deref().filter(|one| one.cluster == cluster)).await?;
+        let mailboxes =
+            self.mailboxes(before.as_deref().filter(|one| one.cluster == cluster)).await?;
         self.packer.flush().await?;
         self.step("checking");
         let at = self.order.start.at;
-        let last = self.repository.point_files().await?.into_keys().max().max(self.order.last_point);
+        let last =
+            self.repository.point_files().await?.into_keys().max().max(self.order.last_point);
         let info = PointInfo {
             id: at.0.max(last.map_or(0, |last| last + 1)),
             at,
@@ -158,7 +160,8 @@ impl Run<'_> {
             bytes: mailboxes.iter().map(|one| one.bytes).sum(),
             complete: self.report.missed.is_empty(),
         };
-        let earlier = heads.iter().map(|one| (one.info.id, one.info.at, one.info.complete)).collect();
+        let earlier =
+            heads.iter().map(|one| (one.info.id, one.info.at, one.info.complete)).collect();
         let start = self.order.start.clone();
         let point = Point { info: info.clone(), mailboxes, cluster, start, directory, earlier };
         self.check(&point, &inventory).await?;
@@ -223,7 +226,8 @@ impl Run<'_> {
         for one in &all {
             let source = Source::new(&parts.stores, &parts.env, one.id, one.store);
             let before = before.get(&one.id).copied();
-            let done = match away.contains(&source.store()) && !parts.stores.answers(source.store()) {
+            let done = match away.contains(&source.store()) && !parts.stores.answers(source.store())
+            {
                 true => Err(BackupError::unavailable("its store does not answer")),
                 false => self.save(&source, &one.whose, before).await,
             };

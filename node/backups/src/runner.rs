@@ -140,7 +140,8 @@ impl Runner {
         }
         if let Some(point) = &report.point {
             state.last_point = Some((point.id, plan.placed));
-            state.last_good = Some(point.clone()).filter(|one| one.complete).or(state.last_good.take());
+            state.last_good =
+                Some(point.clone()).filter(|one| one.complete).or(state.last_good.take());
         }
         state.last = Some(report);
         true
@@ -176,10 +177,15 @@ impl Runner {
         let done = self.try_newest(plan, progress, &mut report).await;
         report.ended = self.parts.env.clock.now();
         report.error = done.err().map(|error| error.to_string().chars().take(1000).collect());
-        report.passed = report.error.is_none() && report.damaged.is_empty() && report.differences.is_empty();
+        report.passed =
+            report.error.is_none() && report.damaged.is_empty() && report.differences.is_empty();
         match report.passed {
-            true => tracing::info!(target: "operation", plan = plan.name, ?report, "a backup was rehearsed"),
-            false => tracing::error!(target: "error", plan = plan.name, ?report, "a rehearsal has failed"),
+            true => {
+                tracing::info!(target: "operation", plan = plan.name, ?report, "a backup was rehearsed")
+            }
+            false => {
+                tracing::error!(target: "error", plan = plan.name, ?report, "a rehearsal has failed")
+            }
         }
         state.rehearsal = Some(report);
         true

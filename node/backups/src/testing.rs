@@ -85,10 +85,27 @@ pub(crate) async fn ask(parts: &Parts, request: Request) -> Response {
 /// The domain `example.test`, on one node with one store.
 pub(crate) async fn begin_domain(parts: &Parts) {
     let (name, id) = ("example.test".into(), DomainId(fresh_id()));
-    let domain = Domain { id, name, aliases: Vec::new(), primary: true, description: String::new() };
-    let node = posthouse_directory::NodeInfo { id: 1, host: "mail.example.test".into(), site: "main".into(), level: 12, ..Default::default() };
-    let store = posthouse_directory::StoreInfo { id: posthouse_directory::StoreId(1), home: 1, replicas: vec![1], ..Default::default() };
-    for change in [Change::SetLevel(12), Change::PutDomain(domain), Change::PutNode(node), Change::PutStore(store)] {
+    let domain =
+        Domain { id, name, aliases: Vec::new(), primary: true, description: String::new() };
+    let node = posthouse_directory::NodeInfo {
+        id: 1,
+        host: "mail.example.test".into(),
+        site: "main".into(),
+        level: 12,
+        ..Default::default()
+    };
+    let store = posthouse_directory::StoreInfo {
+        id: posthouse_directory::StoreId(1),
+        home: 1,
+        replicas: vec![1],
+        ..Default::default()
+    };
+    for change in [
+        Change::SetLevel(12),
+        Change::PutDomain(domain),
+        Change::PutNode(node),
+        Change::PutStore(store),
+    ] {
         parts.directory.change(actor(), change).await.unwrap();
     }
 }
@@ -124,16 +141,29 @@ pub(crate) async fn append_all(
     size: usize,
 ) {
     let item = |subject: String| {
-        let body = format!("From: Ben <ben@example.net>\r\nSubject: {subject}\r\n\r\n{}", "x".repeat(size));
+        let body = format!(
+            "From: Ben <ben@example.net>\r\nSubject: {subject}\r\n\r\n{}",
+            "x".repeat(size)
+        );
         let flags = Flags { system: Flags::SEEN, keywords: vec!["Blue".into()] };
-        NewItem { message: Message(Bytes::from(body)), flags, received: Timestamp(1_700_000_000_000) }
+        NewItem {
+            message: Message(Bytes::from(body)),
+            flags,
+            received: Timestamp(1_700_000_000_000),
+        }
     };
     let messages = subjects.into_iter().map(item).collect();
     let appended = ask(parts, Request::Append { mailbox, folder: folder.into(), messages }).await;
     assert!(matches!(appended, Response::Appended { .. }), "{appended:?}");
 }
 
-pub(crate) async fn append(parts: &Parts, mailbox: MailboxId, folder: &str, text: &str, size: usize) {
+pub(crate) async fn append(
+    parts: &Parts,
+    mailbox: MailboxId,
+    folder: &str,
+    text: &str,
+    size: usize,
+) {
     append_all(parts, mailbox, folder, [text.to_owned()], size).await;
 }
 
@@ -231,7 +261,12 @@ impl Place for Faulty {
         if all.is_empty() { Err(Fault::NotFound.of(folder)) } else { Ok(all) }
     }
 
-    async fn read_range(&self, path: &str, offset: u64, length: u64) -> posthouse_places::Result<Bytes> {
+    async fn read_range(
+        &self,
+        path: &str,
+        offset: u64,
+        length: u64,
+    ) -> posthouse_places::Result<Bytes> {
         let mut shelf = self.0.lock();
         shelf.is_there()?;
         let all = shelf.files.get(path).ok_or(Fault::NotFound.of(path))?;
@@ -296,7 +331,12 @@ impl World {
         world
     }
 
-    pub(crate) fn of(folder: tempfile::TempDir, node: Node, mut parts: Parts, place: Arc<Faulty>) -> Self {
+    pub(crate) fn of(
+        folder: tempfile::TempDir,
+        node: Node,
+        mut parts: Parts,
+        place: Arc<Faulty>,
+    ) -> Self {
         let time = Arc::new(AtomicU64::new((parts.env.clock.now().0 / DAY + 1) * DAY + DAY / 2));
         parts.env.clock = Arc::new(Calendar(parts.env.clock.clone(), time.clone()));
         let mut plans = Plans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
@@ -304,7 +344,8 @@ impl World {
         plans.opener = Arc::new(move |_, _| Ok(opened.clone()));
         plans.zone = jiff::tz::TimeZone::UTC;
         let starter = Arc::new(move |at| start(&of_start, at));
-        let mut runner = Runner::new(parts.clone(), plans.clone(), folder.path().join("backups"), starter);
+        let mut runner =
+            Runner::new(parts.clone(), plans.clone(), folder.path().join("backups"), starter);
         runner.sizes = (64 << 10, 1 << 20);
         let plan = plans.list().first().map(|plan| plan.id).unwrap_or_default();
         Self { parts, plans, plan, runner, place, time, node, folder }
@@ -318,7 +359,13 @@ impl World {
         user(&self.parts, name).await
     }
 
-    pub(crate) async fn append(&self, mailbox: MailboxId, folder: &str, subject: &str, size: usize) {
+    pub(crate) async fn append(
+        &self,
+        mailbox: MailboxId,
+        folder: &str,
+        subject: &str,
+        size: usize,
+    ) {
         append(&self.parts, mailbox, folder, subject, size).await;
     }
 
@@ -347,7 +394,10 @@ impl World {
     /// A run that has to be good; the number of its point.
     pub(crate) async fn back_up(&self) -> u64 {
         let report = self.try_to_back_up().await;
-        assert!(report.error.is_none() && report.untidy.is_none() && report.missed.is_empty(), "{report:?}");
+        assert!(
+            report.error.is_none() && report.untidy.is_none() && report.missed.is_empty(),
+            "{report:?}"
+        );
         report.point.unwrap().id
     }
 

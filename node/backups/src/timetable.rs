@@ -1,6 +1,9 @@
 //! When a plan runs.
 
-use jiff::{civil::Time, tz::TimeZone};
+use jiff::{
+    civil::{DateTime, Time},
+    tz::TimeZone,
+};
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -22,9 +25,9 @@ impl Default for Timetable {
 }
 
 /// The day and time of a moment.
-pub(crate) fn local(at: Timestamp, zone: &TimeZone) -> Option<jiff::Zoned> {
+pub(crate) fn local(at: Timestamp, zone: &TimeZone) -> Option<DateTime> {
     let at = jiff::Timestamp::from_millisecond(i64::try_from(at.0).ok()?).ok()?;
-    Some(at.to_zoned(zone.clone()))
+    Some(zone.to_datetime(at))
 }
 
 impl Timetable {
@@ -49,7 +52,7 @@ impl Timetable {
         std::iter::successors(Some(today), |day| day.tomorrow().ok())
             .take(8)
             .filter(|day| self.weekdays.contains(&(day.weekday().to_monday_one_offset() as u8)))
-            .filter_map(|day| zone.to_timestamp(day.to_datetime(time)).ok())
+            .filter_map(|day| zone.to_timestamp(DateTime::from_parts(day, time)).ok())
             .filter_map(|at| u64::try_from(at.as_millisecond()).ok().map(Timestamp))
             .find(|at| *at > after)
     }
@@ -62,7 +65,9 @@ mod tests {
     #[test]
     fn each_chosen_day_has_one_run_also_when_clocks_are_changed() {
         let zone = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
-        let at = |text: &str| Timestamp(text.parse::<jiff::Timestamp>().unwrap().as_millisecond() as u64);
+        let at = |text: &str| {
+            Timestamp(text.parse::<jiff::Timestamp>().unwrap().as_millisecond() as u64)
+        };
         let sundays = Timetable { weekdays: vec![7], time: "02:30".into() };
         for (after, next) in [
             ("2026-03-22T01:29:59Z", "2026-03-22T01:30:00Z"),

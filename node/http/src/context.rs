@@ -16,7 +16,7 @@ use posthouse_store::Stores;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-pub use backups::{BackupBytes, BackupControl, Backups, LastBackup, NoBackups};
+pub use backups::{BackupBytes, BackupControl, Backups, LastBackup, NoBackups, WantedBackup};
 pub use cluster::{ClusterControl, ClusterError, ClusterResult, NoCluster};
 pub use cluster_types::{
     AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterOrder, ClusterOutcome,

@@ -43,7 +43,7 @@ pub use context::{
     MessageSearch, MoveState, MoveView, NewInvite, NoBackups, NoCluster, NoMail, NoUpdates,
     NodeUpdate, OfferedUpdate, PlannedAction, RelayTest, RoundState, SilentPort, SourceControl,
     SourceEntryPreview, SourceFieldPreview, SourceFinding, SourcePreview, SourcePreviewEntry,
-    SourceReport, UpdateControl, UpdateRound, UpdateStatus, WaitingNode,
+    SourceReport, UpdateControl, UpdateRound, UpdateStatus, WaitingNode, WantedBackup,
 };
 pub use discovery::discovery;
 pub use headers::REQUEST_HEADER;

@@ -1,5 +1,7 @@
 //! `posthouse backup`: taking one from the running node, looking at one, and making a node of one.
 
+pub(super) mod plans;
+
 use std::{
     fs,
     io::{IsTerminal, Write},
@@ -8,34 +10,80 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
+use posthouse_backups::{
+    Job, Repository,
+    file::{Contents, Restore},
+};
 use posthouse_local::{Layout, NodeConfig, Profile, client::Client};
-use posthouse_backups::file::{Contents, Restore};
 use serde::Serialize;
 use serde_json::json;
 use zeroize::Zeroizing;
 
-use super::{Session, setup::tell_how_to_start, utc};
+use self::plans::{PlanCommand, Which};
+use super::{
+    Session,
+    output::visible,
+    place::{self, PlaceSecret},
+    setup::tell_how_to_start,
+    utc,
+};
 use crate::restore::{self, Restored};
 
 /// What can be done with backups.
 #[derive(Debug, Subcommand)]
 #[command(after_help = "\
-A backup has all of the domain: users, settings and certificates, and the mail of all stores. It is one file, encrypted with a passphrase.
+A backup has all of the domain: users, settings and certificates, and the mail of all stores. It is encrypted with a passphrase.
+A plan makes restore points by a timetable, and sends only what is new; `create` writes everything into one file.
 
 Examples:
+  posthouse backup plan add nightly --to smb://backup@nas.example.com/backups/mail
+  posthouse backup now
+  posthouse backup rehearse
+  posthouse backup restore --from smb://backup@nas.example.com/backups/mail       on a new machine, before its first start
   posthouse backup create /mnt/backup/today.posthouse
   posthouse backup create /mnt/backup/today.posthouse --passphrase-file /root/backup.passphrase
   posthouse backup check /mnt/backup/today.posthouse
   posthouse backup restore today.posthouse --data /var/lib/posthouse       on a new machine, before its first start")]
 pub(super) enum BackupCommand {
+    /// Where backups go, when, and how long they stay.
+    #[command(subcommand)]
+    Plan(PlanCommand),
+    /// Make a restore point now, and wait for it.
+    Now(Which),
+    /// The restore points of a plan; with --from those at a place, which needs no node.
+    #[command(after_help = place::HELP)]
+    Points {
+        #[command(flatten)]
+        plan: Which,
+        #[command(flatten)]
+        place: PlaceArguments,
+    },
+    /// Restore the newest point on trial, and compare counts and hashes.
+    Rehearse(Which),
     /// Write a backup of the whole domain into a file, while everything goes on.
-    Create(FileArguments),
+    Create {
+        #[command(flatten)]
+        file: FileArguments,
+        /// Of this restore point instead of the present.
+        #[arg(long)]
+        point: Option<u64>,
+        /// The plan that has the point, if there are several.
+        #[arg(long, requires = "point")]
+        plan: Option<String>,
+    },
     /// Read a backup from its beginning to its end, and say what is in it. Needs no node.
     Check(FileArguments),
     /// Make this data folder that of the first node of the domain that a backup has. All nodes of then must be off for good.
+    #[command(after_help = place::HELP)]
     Restore {
+        /// The file.
+        #[arg(required_unless_present = "from", conflicts_with = "from")]
+        file: Option<PathBuf>,
         #[command(flatten)]
-        file: FileArguments,
+        place: PlaceArguments,
+        /// Which restore point at that place; left out: the newest one.
+        #[arg(long, requires = "from", conflicts_with = "file")]
+        point: Option<u64>,
         /// Ports that the node will use; see `posthouse run --help`.
         #[arg(long, value_enum)]
         listen: Option<Profile>,
@@ -52,12 +100,34 @@ pub(super) struct FileArguments {
     passphrase_file: Option<PathBuf>,
 }
 
+/// Backups at a place and how they are opened.
+#[derive(Debug, Args)]
+pub(super) struct PlaceArguments {
+    /// The place of a plan.
+    #[arg(long, value_name = "PLACE")]
+    from: Option<String>,
+    #[command(flatten)]
+    secret: PlaceSecret,
+    /// The passphrase is the first line of this file. Left out: it is asked for.
+    #[arg(long)]
+    passphrase_file: Option<PathBuf>,
+}
+
+impl PlaceArguments {
+    async fn open(&self) -> Result<Repository> {
+        let location = place::location(self.from.as_deref().context("name a place with --from")?)?;
+        let place = location.open(&self.secret.of(&location)?)?;
+        Ok(Repository::open(place, &passphrase(self.passphrase_file.as_deref(), false)?).await?)
+    }
+}
+
+fn passphrase(file: Option<&Path>, new: bool) -> Result<Zeroizing<String>> {
+    file.map_or_else(|| ask(new), place::first_line)
+}
+
 impl FileArguments {
     fn passphrase(&self, new: bool) -> Result<Zeroizing<String>> {
-        let Some(path) = &self.passphrase_file else { return ask(new) };
-        let text = fs::read_to_string(path).map(Zeroizing::new);
-        let text = text.with_context(|| format!("{} cannot be read", path.display()))?;
-        Ok(Zeroizing::new(text.lines().next().unwrap_or_default().to_owned()))
+        passphrase(self.passphrase_file.as_deref(), new)
     }
 
     async fn open(&self) -> Result<tokio::fs::File> {
@@ -88,18 +158,43 @@ struct Checked<'a> {
 }
 
 pub(super) async fn backup(data: &Path, command: BackupCommand, json: bool) -> Result<()> {
+    let session = || Client::of(data).map(|client| Session { client, json });
     match command {
-        BackupCommand::Create(file) => {
-            create(&Session { client: Client::of(data)?, json }, &file).await
+        BackupCommand::Plan(command) => plans::plan(&session()?, command).await,
+        BackupCommand::Now(plan) => plans::perform(&session()?, &plan, Job::Backup).await,
+        BackupCommand::Rehearse(plan) => plans::perform(&session()?, &plan, Job::Rehearsal).await,
+        BackupCommand::Points { place, .. } if place.from.is_some() => {
+            plans::print_points(&place.open().await?.points().await?, json)
+        }
+        BackupCommand::Points { plan, .. } => plans::points(&session()?, &plan).await,
+        BackupCommand::Create { file, point, plan } => {
+            create(&session()?, &file, plan.as_deref(), point).await
         }
         BackupCommand::Check(file) => check(&file, json).await,
-        BackupCommand::Restore { file, listen } => restore(data, &file, listen, json).await,
+        // files of root can be read only before the owner of the data folder takes over
+        BackupCommand::Restore { file: Some(file), place, listen, .. } => {
+            let file = FileArguments { file, passphrase_file: place.passphrase_file };
+            let (passphrase, input) = (file.passphrase(false)?, file.open().await?);
+            restore(data, Restore::open(input, &passphrase), listen, json).await
+        }
+        BackupCommand::Restore { file: None, place, point, listen } => {
+            restore(data, Restore::of_point(&place.open().await?, point), listen, json).await
+        }
     }
 }
 
-async fn create(session: &Session, arguments: &FileArguments) -> Result<()> {
-    let passphrase = arguments.passphrase(true)?;
-    let ready = session.post("backups", &json!({ "passphrase": *passphrase })).await?;
+async fn create(
+    session: &Session,
+    arguments: &FileArguments,
+    plan: Option<&str>,
+    point: Option<u64>,
+) -> Result<()> {
+    let mut input = json!({ "passphrase": *arguments.passphrase(true)? });
+    if point.is_some() {
+        (input["plan"], input["point"]) =
+            (json!(plans::find(session, plan).await?.id), json!(point));
+    }
+    let ready = session.post("backups", &input).await?;
     let id = ready["id"].as_str().context("the node's answer makes no sense")?;
     // the name is there only when all of it is
     let mut part = arguments.file.clone().into_os_string();
@@ -153,15 +248,12 @@ async fn check(arguments: &FileArguments, json: bool) -> Result<()> {
     Ok(())
 }
 
-async fn restore(
+async fn restore<R: tokio::io::AsyncRead + Unpin + Send>(
     data: &Path,
-    arguments: &FileArguments,
+    backup: impl Future<Output = posthouse_backups::Result<Restore<R>>>,
     listen: Option<Profile>,
     json: bool,
 ) -> Result<()> {
-    // files of root can be read only before
-    let passphrase = arguments.passphrase(false)?;
-    let input = arguments.open().await?;
     crate::owner::act_as_owner(data)?;
     let layout = Layout::create(data)?;
     restore::clean_up(&layout)?;
@@ -172,14 +264,17 @@ async fn restore(
             say!("… {} mailboxes, {} MB", found.mailboxes, found.bytes / 1_000_000);
         }
     };
-    let restored = restore::restore(&layout, &config, input, &passphrase, &tell).await?;
+    let restored = restore::restore(&layout, &config, backup, &tell).await?;
     if json {
         say!("{}", serde_json::to_string(&restored)?);
         return Ok(());
     }
-    let Restored { host, domain, at, contents } = restored;
+    let Restored { host, domain, at, contents, lost } = restored;
     say!("This is {host} of {domain} now, as it was at {}.", utc(at.0));
     say!("{} mailboxes with {} messages are back.", contents.mailboxes, contents.messages);
+    for what in lost {
+        say!("Missing or damaged at the place: {}", what.chars().map(visible).collect::<String>());
+    }
     tell_how_to_start(&layout);
     Ok(())
 }

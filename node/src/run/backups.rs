@@ -3,13 +3,16 @@
 use std::{fs, sync::Arc};
 
 use anyhow::Result;
+use posthouse_backups::{
+    BackupError, Parts, Plans, PointInfo, Repository, Runner,
+    file::{self as backup, Contents, Start},
+};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change};
-use posthouse_http::{BackupBytes, BackupControl, LastBackup};
+use posthouse_http::{BackupBytes, BackupControl, LastBackup, WantedBackup};
 use posthouse_local::{Layout, NodeConfig};
-use posthouse_backups::{BackupError, Parts, file::{self as backup, Contents, Start}};
 use tokio::sync::{Semaphore, mpsc};
-use zeroize::Zeroizing;
+use tokio_util::sync::CancellationToken;
 
 /// Pieces of 1 MiB that wait to be taken.
 const WAITING: usize = 4;
@@ -34,6 +37,34 @@ impl Backups {
     pub(super) fn new(parts: Parts, layout: Layout, config: &NodeConfig) -> Self {
         let (host, site) = (config.host.clone(), config.site.clone());
         Self { parts, layout, host, site, one: Arc::new(Semaphore::new(1)) }
+    }
+
+    /// Does what plans have due, until `stop`.
+    pub(super) async fn run_plans(self, stop: CancellationToken) {
+        let (parts, folder) = (self.parts.clone(), self.layout.data.join("backups"));
+        let plans = Plans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
+        let runner = Runner::new(parts, plans, folder, Arc::new(move |at| self.start(at)));
+        stop.run_until_cancelled(runner.run()).await;
+    }
+
+    async fn make_of_point(
+        &self,
+        actor: Actor,
+        (repository, point): (Repository, PointInfo),
+        passphrase: &str,
+        out: backup::Pieces,
+    ) -> Result<()> {
+        let begun = Change::Audit(format!("began to take restore point {} as a file", point.id));
+        self.parts.directory.change(actor, begun).await?;
+        let lost = backup::make_of_point(&repository, point.id, passphrase, out.clone()).await?;
+        // whoever takes the file must not think that it has everything
+        if let Some(first) = lost.first() {
+            let _ = repository.report_damage().await;
+            anyhow::bail!(
+                "the restore point is damaged ({first}): restore a node from its place, which brings back the rest"
+            );
+        }
+        Ok(())
     }
 
     fn start(&self, at: Timestamp) -> Start {
@@ -109,14 +140,19 @@ fn certificates(layout: &Layout) -> Vec<(String, Vec<u8>)> {
 }
 
 impl BackupControl for Backups {
-    fn begin(&self, actor: Actor, passphrase: Zeroizing<String>) -> Result<BackupBytes, String> {
+    fn begin(&self, actor: Actor, wanted: WantedBackup) -> Result<BackupBytes, String> {
         let permit = self.one.clone().try_acquire_owned();
         let permit = permit.map_err(|_| "this node is making a backup already".to_owned())?;
         let (out, bytes) = mpsc::channel(WAITING);
         let this = self.clone();
         tokio::spawn(async move {
             let _permit = permit;
-            this.make(actor, &passphrase, out).await;
+            let WantedBackup { passphrase, point } = wanted;
+            let Some(point) = point else { return this.make(actor, &passphrase, out).await };
+            if let Err(error) = this.make_of_point(actor, point, &passphrase, out.clone()).await {
+                tracing::error!(target: "error", %error, "a restore point was not made into a file");
+                let _ = out.send(Err(error.to_string())).await;
+            }
         });
         Ok(bytes)
     }

@@ -1,8 +1,9 @@
-//! Administrators hear of a certificate that ends before their users do: by a message, once for the cluster.
+//! Administrators hear of a certificate that ends, and of backups that fail, before their users do: by a message, once for the cluster.
 
 use std::{sync::Arc, time::Duration};
 
 use posthouse_auth::ServerTls;
+use posthouse_backups::{Plans, Trouble};
 use posthouse_directory::{Actor, Change};
 use posthouse_http::Ending;
 use posthouse_provisioning::Parts;
@@ -27,6 +28,7 @@ pub(super) async fn run(
     stop: CancellationToken,
 ) {
     let mut settled = Vec::new();
+    let plans = Plans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
@@ -36,6 +38,14 @@ pub(super) async fn run(
             () = stop.cancelled() => return,
             () = look(&parts, &tls, &mail, &mut settled) => {}
         }
+        stop.run_until_cancelled(look_at_backups(&parts, &plans, &mail)).await;
+    }
+}
+
+async fn look_at_backups(parts: &Parts, plans: &Plans, mail: &posthouse_smtp::Context) {
+    for Trouble { key, title, message, remedy, .. } in plans.troubles() {
+        let text = format!("On {}, {message}.\n\n{remedy}\n", parts.directory.cluster_name());
+        tell(parts, mail, key.as_bytes(), &title, &text).await;
     }
 }
 
@@ -54,27 +64,36 @@ async fn look(
     if *settled == key {
         return;
     }
-    if let Some(value) = parts.directory.ephemeral(SPACE, &key) {
-        if value.as_slice() == DONE {
-            *settled = key;
-        }
-        return;
-    }
-    if !note(parts, &key, TELLING, false).await {
-        return;
-    }
     let names = shown.names.join(", ");
     let text = format!(
         "On {}, {message}.\n\nNames: {names}\nIssued by: {}\n\n{remedy}\n",
         parts.directory.cluster_name(),
         shown.issuer
     );
-    match mail.tell_administrators("The mail server's certificate ends", &text).await {
-        Ok(()) => {
-            note(parts, &key, TOLD, true).await;
-        }
+    if tell(parts, mail, &key, "The mail server's certificate ends", &text).await {
+        *settled = key;
+    }
+}
+
+/// Tells it unless some node has, or is about to. Returns whether it is told.
+async fn tell(
+    parts: &Parts,
+    mail: &posthouse_smtp::Context,
+    key: &[u8],
+    subject: &str,
+    text: &str,
+) -> bool {
+    if let Some(value) = parts.directory.ephemeral(SPACE, key) {
+        return value.as_slice() == DONE;
+    }
+    if !note(parts, key, TELLING, false).await {
+        return false;
+    }
+    match mail.tell_administrators(subject, text).await {
+        Ok(()) => note(parts, key, TOLD, true).await,
         Err(error) => {
-            tracing::warn!(target: "warning", "administrators cannot be told that {message}: {error}");
+            tracing::warn!(target: "warning", subject, "administrators cannot be told: {error}");
+            false
         }
     }
 }

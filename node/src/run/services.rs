@@ -135,6 +135,8 @@ pub(super) async fn run(
     tasks.spawn(named("mail that waits", pickups));
     let notices = notices::run(parts.clone(), node.tls.clone(), smtp, stop.clone());
     tasks.spawn(named("notices", notices));
+    let backups = Backups::new(parts.clone(), node.layout.clone(), node.config);
+    tasks.spawn(named("backups", backups.run_plans(stop.clone())));
     cluster.start(&mut tasks, &stop);
     updates.start(&mut tasks, &stop);
     starter.start_sender(&mut tasks);

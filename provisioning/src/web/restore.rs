@@ -9,11 +9,15 @@ use axum::{
     http::{HeaderMap, StatusCode},
     routing::{post, put},
 };
+use posthouse_backups::Repository;
 use posthouse_cluster::env::BoxFuture;
 use serde::{Deserialize, Serialize};
-use tokio::{sync::mpsc, task::JoinHandle};
+use tokio::{
+    sync::{mpsc, watch},
+    task::JoinHandle,
+};
 
-use super::{Refusal, Shared, WebSetup, admit};
+use super::{Fetching, Refusal, Shared, WebSetup, admit};
 use crate::Password;
 
 /// Largest part in bytes.
@@ -28,6 +32,14 @@ pub trait Restorer: Send + Sync + 'static {
         &self,
         passphrase: Password,
         parts: mpsc::Receiver<Bytes>,
+    ) -> BoxFuture<Result<String, String>>;
+
+    /// The same of a restore point; `None`: the newest one. `told` hears how far it is.
+    fn restore_point(
+        &self,
+        repository: Repository,
+        point: Option<u64>,
+        told: watch::Sender<Fetching>,
     ) -> BoxFuture<Result<String, String>>;
 }
 
@@ -69,6 +81,14 @@ pub(super) fn routes() -> Router<Arc<WebSetup>> {
         .route("/api/v1/setup/restore/file", part)
 }
 
+pub(super) fn restorer(setup: &WebSetup) -> Result<Arc<dyn Restorer>, Refusal> {
+    setup.restorer.get().cloned().ok_or_else(|| {
+        let remedy = "use `posthouse backup restore` in a terminal";
+        let status = StatusCode::NOT_IMPLEMENTED;
+        Refusal::new(status, "closed", "this page cannot restore a backup", remedy)
+    })
+}
+
 /// Begins; what came of an earlier attempt does not count any more.
 async fn begin(
     State(setup): Shared,
@@ -76,11 +96,7 @@ async fn begin(
     Json(request): Json<BeginRequest>,
 ) -> Result<Json<Received>, Refusal> {
     admit(&setup, &headers)?;
-    let Some(restorer) = setup.restorer.get().cloned() else {
-        let remedy = "use `posthouse backup restore` in a terminal";
-        let status = StatusCode::NOT_IMPLEMENTED;
-        return Err(Refusal::new(status, "closed", "this page cannot restore a backup", remedy));
-    };
+    let restorer = restorer(&setup)?;
     let mut coming = setup.coming.lock().await;
     if let Some(mut before) = coming.take() {
         // without more parts it ends by itself, and leaves the node blank
@@ -149,7 +165,7 @@ fn lost() -> Refusal {
     )
 }
 
-fn refused(reason: &str) -> Refusal {
+pub(super) fn refused(reason: &str) -> Refusal {
     let remedy = "nothing was changed: the node is as it was";
     Refusal::new(StatusCode::UNPROCESSABLE_ENTITY, "restore", reason, remedy)
 }

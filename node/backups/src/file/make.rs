@@ -10,13 +10,12 @@ use bytes::Bytes;
 use posthouse_store::{BodyHash, FolderId, MoveStep, MovedItem, Position};
 use tokio::{io::AsyncReadExt, sync::mpsc};
 
-use super::{
-    Contents, Start,
-    of_point::Unfolding,
-    record::Record,
-    seal::Sealer,
+use super::{Contents, Start, of_point::Unfolding, record::Record, seal::Sealer};
+use crate::{
+    BackupError, Parts, Repository,
+    mailbox::{Index, Objects, Source},
+    mailboxes,
 };
-use crate::{BackupError, Parts, Repository, mailbox::{Index, Objects, Source}, mailboxes};
 
 /// Bytes of the directory in one record.
 const PART: usize = 1 << 20;
@@ -70,7 +69,10 @@ pub async fn make_of_point(
 }
 
 /// A copy of the directory. It has that path only while it is made.
-pub(crate) async fn copy_directory(parts: &Parts, to: PathBuf) -> Result<tokio::fs::File, BackupError> {
+pub(crate) async fn copy_directory(
+    parts: &Parts,
+    to: PathBuf,
+) -> Result<tokio::fs::File, BackupError> {
     drop(Temporary(to.clone()));
     // an open file outlives its name
     let copy = Temporary(to);

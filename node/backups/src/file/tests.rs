@@ -4,14 +4,16 @@ use bytes::Bytes;
 use posthouse_cluster::Node;
 use posthouse_directory::{AccountId, Change, Kind, ResourceInfo};
 use posthouse_store::{
-    Facts, Flags, FolderUse, Item, MailboxId, Message, ObjectChange, ObjectFolder,
-    ObjectKind, Only, Property, Quota, Request, Response, UidSet,
-    Which,
+    Facts, Flags, FolderUse, Item, MailboxId, Message, ObjectChange, ObjectFolder, ObjectKind,
+    Only, Property, Quota, Request, Response, UidSet, Which,
 };
 use tokio::sync::mpsc;
 
 use super::{seal::HEADER, *};
-use crate::{BackupError, Parts, testing::{self, PASSPHRASE, append, ask, folders, open, start}};
+use crate::{
+    BackupError, Parts,
+    testing::{self, PASSPHRASE, append, ask, folders, open, start},
+};
 
 /// Folder, size and flags of each message.
 async fn messages(parts: &Parts, mailbox: MailboxId) -> Vec<(String, u32, Flags)> {
@@ -43,7 +45,10 @@ async fn backup(parts: &Parts, folder: &Path) -> (Vec<u8>, Contents) {
         }
         all
     };
-    let (all, made) = tokio::join!(collect, make(parts, start(parts, parts.env.clock.now()), PASSPHRASE, folder, out));
+    let (all, made) = tokio::join!(
+        collect,
+        make(parts, start(parts, parts.env.clock.now()), PASSPHRASE, folder, out)
+    );
     (all, made.unwrap())
 }
 

@@ -107,12 +107,14 @@ impl Plans {
 
     /// A job is over.
     pub(crate) async fn note_state(&self, plan: Uuid, state: &State) -> Result<()> {
-        let all = vec![self.noting(plan, STATE, Some(state)), self.noting::<()>(plan, PROGRESS, None)];
+        let all =
+            vec![self.noting(plan, STATE, Some(state)), self.noting::<()>(plan, PROGRESS, None)];
         self.change(actor(), all).await
     }
 
     fn asked(&self, plan: Uuid, state: &State) -> Vec<Job> {
-        let is_open = |job: &Job| ![0, state.answered[*job as usize]].contains(&self.wish(plan, *job));
+        let is_open =
+            |job: &Job| ![0, state.answered[*job as usize]].contains(&self.wish(plan, *job));
         [Job::Backup, Job::Rehearsal].into_iter().filter(is_open).collect()
     }
 
@@ -131,7 +133,8 @@ impl Plans {
 
     fn next(&self, plan: &Plan, state: &State) -> Option<Timestamp> {
         let planned = self.planned(plan, state)?;
-        let Some(failure) = state.failure().filter(|last| last.ended <= self.env.clock.now()) else {
+        let Some(failure) = state.failure().filter(|last| last.ended <= self.env.clock.now())
+        else {
             return Some(planned);
         };
         // each try that comes to its end is a point: not so many of those
@@ -196,16 +199,22 @@ impl Plans {
         };
         let shown = |at| local(at, &self.zone).map(|at| at.strftime("%Y-%m-%d %H:%M").to_string());
         let (good, since) = match &state.last_good {
-            Some(good) => (good.id, format!("the last good one is of {}", shown(good.at).unwrap_or_default())),
+            Some(good) => {
+                (good.id, format!("the last good one is of {}", shown(good.at).unwrap_or_default()))
+            }
             None => (0, "there is no good one yet".to_owned()),
         };
-        let is_late = self.planned(plan, state).is_some_and(|at| at.0 + LATE < self.env.clock.now().0);
+        let is_late =
+            self.planned(plan, state).is_some_and(|at| at.0 + LATE < self.env.clock.now().0);
         match state.failure().filter(|_| !(plan.paused && state.foreign)) {
             Some(_) if state.foreign => add(
                 format!("foreign {good}"),
                 true,
                 "No backups are made",
-                format!("the backup {name:?} is not made: another cluster writes to {}", plan.location),
+                format!(
+                    "the backup {name:?} is not made: another cluster writes to {}",
+                    plan.location
+                ),
                 "If that cluster is gone for good, take the plan over on the page Backup. If this one is only a trial, pause the plan.",
             ),
             Some(RunReport { error: Some(why), .. }) => add(
@@ -237,7 +246,10 @@ impl Plans {
                 format!("damaged {}", blake3::hash(last.damaged.concat().as_bytes())),
                 false,
                 "Files of a backup were missing or damaged",
-                format!("files of the backup {name:?} were missing or damaged: {}", few(&last.damaged)),
+                format!(
+                    "files of the backup {name:?} were missing or damaged: {}",
+                    few(&last.damaged)
+                ),
                 "What the server still has was sent again; older restore points may lack what was deleted since. Check the disks there, and who can write to them.",
             );
         }
@@ -246,7 +258,10 @@ impl Plans {
                 format!("lacking {newest}"),
                 false,
                 "Older restore points lack files",
-                format!("{} older restore points of the backup {name:?} lack files", last.lacking.len()),
+                format!(
+                    "{} older restore points of the backup {name:?} lack files",
+                    last.lacking.len()
+                ),
                 "The rest of them can be restored. If you have a copy of the place, put the files back.",
             );
         }
@@ -261,15 +276,20 @@ impl Plans {
         }
         if let Some(failed) = state.rehearsal.as_ref().filter(|one| !one.passed) {
             let what = [failed.error.as_slice(), &failed.damaged, &failed.differences].concat();
-            let is_mended = !failed.damaged.is_empty() && !state.needs_mending() && state.failure().is_none();
+            let is_mended =
+                !failed.damaged.is_empty() && !state.needs_mending() && state.failure().is_none();
             add(
                 format!("rehearsal {}", blake3::hash(what.concat().as_bytes())),
                 !is_mended,
                 "The rehearsal of a backup has failed",
                 format!("the rehearsal of the backup {name:?} has failed: {}", few(&what)),
                 match is_mended {
-                    true => "A backup since has sent again what was damaged. Rehearse once more to be sure.",
-                    false => "The next backup sends again what is damaged. Rehearse once more after it.",
+                    true => {
+                        "A backup since has sent again what was damaged. Rehearse once more to be sure."
+                    }
+                    false => {
+                        "The next backup sends again what is damaged. Rehearse once more after it."
+                    }
                 },
             );
         }

@@ -166,7 +166,8 @@ impl Repository {
     pub(crate) async fn clear_up(&self, turn: Turn) -> Result<()> {
         for folder in [KEYS, "points", super::DAMAGED, TURNS] {
             for entry in self.list(folder).await? {
-                let is_over = folder == TURNS && Turn::parse(&entry.name).is_some_and(|old| old < turn);
+                let is_over =
+                    folder == TURNS && Turn::parse(&entry.name).is_some_and(|old| old < turn);
                 if is_over || is_temporary(&entry.name) {
                     self.remove(&format!("{folder}/{}", entry.name)).await?;
                 }

@@ -64,7 +64,8 @@ impl Repository {
             let below = self.list(top).await?.into_iter().filter(|one| one.kind == Kind::Folder);
             folders.extend(below.map(|one| format!("{top}/{}", one.name)));
         }
-        let list = |folder: String| async move { self.list(&folder).await.map(|all| (folder, all)) };
+        let list =
+            |folder: String| async move { self.list(&folder).await.map(|all| (folder, all)) };
         let mut listed = stream::iter(folders).map(list).buffered(AT_ONCE);
         let mut inventory = Inventory::default();
         while let Some((folder, entries)) = listed.try_next().await? {
@@ -195,7 +196,8 @@ impl Repository {
                     continue;
                 }
                 let Some(table) = self.table(file).await? else { continue };
-                let there = wanted.iter().filter_map(|hash| Some((*hash, table.get(hash)?.clone())));
+                let there =
+                    wanted.iter().filter_map(|hash| Some((*hash, table.get(hash)?.clone())));
                 let there = there.collect();
                 for (hash, bytes) in self.read_from(file, there).await? {
                     wanted.remove(&hash);
@@ -216,7 +218,8 @@ impl Repository {
         for address in addresses {
             packs.entry(address.pack).or_default().insert(address.hash);
         }
-        let reads: Vec<_> = packs.into_iter().map(|(pack, all)| self.read_pack(pack, all)).collect();
+        let reads: Vec<_> =
+            packs.into_iter().map(|(pack, all)| self.read_pack(pack, all)).collect();
         let found: Vec<_> = stream::iter(reads).buffer_unordered(AT_ONCE).try_collect().await?;
         Ok(found.into_iter().flatten().collect())
     }

@@ -90,7 +90,10 @@ impl Repository {
                 sizes.entry(id).or_default().push(entry.size);
             }
         }
-        Ok(sizes.into_iter().map(|(id, sizes)| (id, matches!(sizes[..], [a, b] if a == b))).collect())
+        Ok(sizes
+            .into_iter()
+            .map(|(id, sizes)| (id, matches!(sizes[..], [a, b] if a == b)))
+            .collect())
     }
 
     /// Of the points that can be read, the oldest first.

@@ -43,7 +43,8 @@ impl Known {
     pub(super) async fn open(folder: &Path) -> Result<Self> {
         let path = folder.join("known.db");
         blocking(move || {
-            let open = || Connection::open(&path).and_then(|db| db.execute_batch(TABLES).map(|()| db));
+            let open =
+                || Connection::open(&path).and_then(|db| db.execute_batch(TABLES).map(|()| db));
             let db = open().or_else(|_| {
                 discard(&path);
                 open()
@@ -75,7 +76,8 @@ impl Known {
         self.with(move |db| {
             let mut there: HashMap<_, _> = there.into_iter().map(|one| (one.path(), one)).collect();
             let mut all = db.prepare("SELECT path FROM files")?;
-            let all: Vec<String> = all.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
+            let all: Vec<String> =
+                all.query_map([], |row| row.get(0))?.collect::<Result<_, _>>()?;
             for path in all.iter().filter(|path| there.remove(*path).is_none()) {
                 db.prepare_cached("DELETE FROM files WHERE path = ?")?.execute([path])?;
             }
@@ -93,14 +95,18 @@ impl Known {
     pub(super) async fn add(&self, file: PackFile, hashes: Vec<BodyHash>) -> Result<()> {
         self.with(move |db| {
             let sql = "INSERT OR REPLACE INTO files (path, pack) VALUES (?, ?)";
-            let id = db.prepare_cached(sql)?.insert(params![file.path(), file.pack.0.cast_signed()])?;
+            let id =
+                db.prepare_cached(sql)?.insert(params![file.path(), file.pack.0.cast_signed()])?;
             let mut put = db.prepare_cached("INSERT OR REPLACE INTO hashes VALUES (?, ?)")?;
             hashes.iter().try_for_each(|hash| put.execute(params![hash.0, id]).map(drop))
         })
         .await
     }
 
-    pub(super) async fn find(&self, hashes: HashSet<BodyHash>) -> Result<HashMap<BodyHash, PackId>> {
+    pub(super) async fn find(
+        &self,
+        hashes: HashSet<BodyHash>,
+    ) -> Result<HashMap<BodyHash, PackId>> {
         self.with(move |db| {
             let sql = "SELECT pack FROM hashes JOIN files ON id = file WHERE hash = ?";
             let (mut ask, mut found) = (db.prepare_cached(sql)?, HashMap::new());

@@ -23,7 +23,7 @@ pub(super) fn of_envelope(envelope: &MailEnvelope) -> (String, String) {
 }
 
 /// The same by the bytes; of an event or a contact its title.
-pub(super) fn of_body(body: &[u8]) -> (String, String) {
+pub(crate) fn of_body(body: &[u8]) -> (String, String) {
     if !body.get(..6).is_some_and(|first| first.eq_ignore_ascii_case(b"BEGIN:")) {
         return of_envelope(&Structure::parse(body).envelope);
     }

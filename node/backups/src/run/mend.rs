@@ -99,7 +99,8 @@ impl Run<'_> {
     ) -> Result<BTreeSet<PackId>> {
         let (repository, known) = (self.repository.clone(), self.packer.known.clone());
         let unknown = known.only(inventory.files().collect()).await?;
-        let (wholly, by_table): (Vec<_>, Vec<_>) = unknown.into_iter().partition(|one| doubted(one.pack));
+        let (wholly, by_table): (Vec<_>, Vec<_>) =
+            unknown.into_iter().partition(|one| doubted(one.pack));
         let mut bad = BTreeSet::new();
         for (files, is_doubted, at_once) in [(wholly, true, WHOLE), (by_table, false, AT_ONCE)] {
             let repository = &repository;
@@ -109,7 +110,10 @@ impl Run<'_> {
                     (blobs.into_iter().map(|(hash, _)| hash).collect(), is_whole)
                 } else {
                     let table = repository.table(file).await?;
-                    (table.iter().flat_map(|table| table.keys().copied()).collect(), table.is_some())
+                    (
+                        table.iter().flat_map(|table| table.keys().copied()).collect(),
+                        table.is_some(),
+                    )
                 };
                 Result::<_>::Ok((file, hashes, is_whole))
             };
@@ -138,7 +142,9 @@ impl Run<'_> {
             // one that was whole at the second look has not been saved
             let is_saved = is_all
                 || (has_given && self.repository.read_all(file).await?.0.len() <= whole.len());
-            blobs.extend(whole.into_iter().filter(|(hash, _)| is_wanted(hash) && seen.insert(*hash)));
+            blobs.extend(
+                whole.into_iter().filter(|(hash, _)| is_wanted(hash) && seen.insert(*hash)),
+            );
             old.insert(file.path(), is_saved);
         }
         if !blobs.is_empty() {

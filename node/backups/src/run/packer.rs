@@ -106,7 +106,8 @@ impl Packer {
     }
 
     async fn close(&mut self, sort: Sort) -> Result<()> {
-        let Open { pack, blobs, .. } = std::mem::replace(&mut self.open[sort as usize], Open::new(sort));
+        let Open { pack, blobs, .. } =
+            std::mem::replace(&mut self.open[sort as usize], Open::new(sort));
         if blobs.is_empty() { Ok(()) } else { self.send(pack, blobs).await }
     }
 

@@ -19,11 +19,16 @@ pub(super) fn needed(heads: &[Head]) -> BTreeSet<PackId> {
 }
 
 /// Removes the points whose time is over. Returns those that stay, how many went, and what those relied on.
-pub(super) async fn expire(repository: &Repository, order: &Order<'_>) -> Result<(Vec<Head>, u64, BTreeSet<PackId>)> {
+pub(super) async fn expire(
+    repository: &Repository,
+    order: &Order<'_>,
+) -> Result<(Vec<Head>, u64, BTreeSet<PackId>)> {
     let heads = repository.heads().await?;
-    let all: Vec<_> = heads.iter().map(|one| (one.info.id, one.info.at, one.info.complete)).collect();
+    let all: Vec<_> =
+        heads.iter().map(|one| (one.info.id, one.info.at, one.info.complete)).collect();
     let kept = order.retention.kept(&all, order.zone);
-    let (stay, go): (Vec<_>, Vec<_>) = heads.into_iter().partition(|one| kept.contains(&one.info.id));
+    let (stay, go): (Vec<_>, Vec<_>) =
+        heads.into_iter().partition(|one| kept.contains(&one.info.id));
     for head in &go {
         repository.remove_point(head.info.id).await?;
     }
@@ -118,7 +123,8 @@ impl Run<'_> {
         if self.order.may_thin && self.report.removed > 0 {
             self.step("making room");
             self.thin(&heads).await?;
-            self.report.stored = self.repository.inventory().await?.files().map(|one| one.size).sum();
+            self.report.stored =
+                self.repository.inventory().await?.files().map(|one| one.size).sum();
             self.has_thinned = true;
         }
         Ok(())
@@ -137,9 +143,11 @@ impl Run<'_> {
                 needs.add(*part, 0);
             }
             for mailbox in &point.mailboxes {
-                let folders: Vec<SavedFolder> = needs.list(repository, mailbox.list, &mailbox.packs).await?;
+                let folders: Vec<SavedFolder> =
+                    needs.list(repository, mailbox.list, &mailbox.packs).await?;
                 for piece in folders.iter().flat_map(|folder| &folder.pieces) {
-                    for one in needs.list::<SavedItem>(repository, piece.list, &piece.packs).await? {
+                    for one in needs.list::<SavedItem>(repository, piece.list, &piece.packs).await?
+                    {
                         needs.add(one.address(), u64::from(one.item.size));
                     }
                 }
@@ -148,7 +156,9 @@ impl Run<'_> {
         let is_thin = |bytes: u64, of: u64| bytes * 100 < of * WORTH;
         for (pack, files) in repository.inventory().await?.packs {
             let bytes = needs.bytes.get(&pack).copied().unwrap_or(0);
-            let Some(file) = files.first().filter(|file| is_thin(bytes, file.size)) else { continue };
+            let Some(file) = files.first().filter(|file| is_thin(bytes, file.size)) else {
+                continue;
+            };
             if needs.spared.contains(&pack) || repository.damage().contains(&pack) {
                 continue;
             }

@@ -91,14 +91,19 @@ impl Run<'_> {
         let Some(Index { state, folders }) = source.index(&known).await? else {
             return Ok(Ok(None));
         };
-        let mut before: HashMap<_, _> = before.into_iter().map(|one| (one.state.folder.id, one)).collect();
+        let mut before: HashMap<_, _> =
+            before.into_iter().map(|one| (one.state.folder.id, one)).collect();
         let (mut saved, mut is_all) = (Vec::new(), true);
         for (state, changes) in folders {
             let is_new = changes.as_ref().is_some_and(|changes| changes.since.is_none());
             let before = before.remove(&state.folder.id).filter(|_| !is_new);
-            let (properties, pieces) = before.map(|one| (one.properties, one.pieces)).unwrap_or_default();
-            let properties = changes.as_ref().map_or(properties, |new| new.objects.properties.clone());
-            let Ok(pieces) = self.save_folder(source, whose, &state.folder, changes, pieces).await? else {
+            let (properties, pieces) =
+                before.map(|one| (one.properties, one.pieces)).unwrap_or_default();
+            let properties =
+                changes.as_ref().map_or(properties, |new| new.objects.properties.clone());
+            let Ok(pieces) =
+                self.save_folder(source, whose, &state.folder, changes, pieces).await?
+            else {
                 return Ok(Err(Unfit));
             };
             let count: u32 = pieces.iter().map(|piece| piece.count).sum();
@@ -147,7 +152,9 @@ impl Run<'_> {
             }
             pieces.retain(|span, _| counts.contains_key(span));
             // an item that has gone leaves no news but that
-            for piece in pieces.values().filter(|piece| counts.get(&piece.span) != Some(&piece.count)) {
+            for piece in
+                pieces.values().filter(|piece| counts.get(&piece.span) != Some(&piece.count))
+            {
                 news.entry(piece.span).or_default();
             }
             let mut after = changes.beginning();
@@ -193,7 +200,8 @@ impl Run<'_> {
         old: Vec<SavedItem>,
         news: News,
     ) -> Result<Vec<SavedItem>> {
-        let mut all: BTreeMap<Uid, SavedItem> = old.into_iter().map(|one| (one.item.uid, one)).collect();
+        let mut all: BTreeMap<Uid, SavedItem> =
+            old.into_iter().map(|one| (one.item.uid, one)).collect();
         let mut new = BTreeSet::new();
         for item in news.items {
             match all.get_mut(&item.uid).filter(|old| old.item.body == item.body) {
@@ -201,7 +209,10 @@ impl Run<'_> {
                 None => {
                     let (from, subject, pack) = (String::new(), String::new(), PackId(0));
                     new.insert(item.uid);
-                    all.insert(item.uid, SavedItem { item, from, subject, object: None, email: None, pack });
+                    all.insert(
+                        item.uid,
+                        SavedItem { item, from, subject, object: None, email: None, pack },
+                    );
                 }
             }
         }
@@ -215,12 +226,14 @@ impl Run<'_> {
             true => source.envelopes(folder.id, UidSet::from_uids(new.iter().copied())).await,
             false => HashMap::new(),
         };
-        let is_open = |one: &&SavedItem| new.contains(&one.item.uid) || self.hurt.contains(&one.pack);
+        let is_open =
+            |one: &&SavedItem| new.contains(&one.item.uid) || self.hurt.contains(&one.pack);
         let open: Vec<_> = all.values().filter(is_open).map(|one| one.item.clone()).collect();
         let mut found = self.packer.find(open.iter().map(|item| item.body).collect()).await?;
         for some in portions(&open, |item| item.size) {
             let lacks_label = |uid: Uid| new.contains(&uid) && !envelopes.contains_key(&uid);
-            let wanted = some.iter().filter(|one| !found.contains_key(&one.body) || lacks_label(one.uid));
+            let wanted =
+                some.iter().filter(|one| !found.contains_key(&one.body) || lacks_label(one.uid));
             let wanted: HashSet<BodyHash> = wanted.map(|item| item.body).collect();
             let (bodies, damaged) = source.bodies(&wanted).await?;
             if let Some(error) = damaged {

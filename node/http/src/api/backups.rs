@@ -15,7 +15,7 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
-use crate::{Caller, Context, Input, LastBackup, Problem, problem::At};
+use crate::{Caller, Context, Input, LastBackup, Problem, WantedBackup, problem::At};
 
 /// How a backup is encrypted.
 #[derive(Deserialize, ToSchema)]
@@ -23,6 +23,12 @@ use crate::{Caller, Context, Input, LastBackup, Problem, problem::At};
 pub(crate) struct BackupInput {
     /// Opens the backup. It is kept nowhere: without it the backup is worth nothing.
     passphrase: String,
+    /// With `point`: the file is made of a restore point of this plan instead of the present.
+    #[serde(default)]
+    plan: Option<Uuid>,
+    /// That point.
+    #[serde(default)]
+    point: Option<u64>,
 }
 
 /// A backup that can be taken.
@@ -56,7 +62,17 @@ pub(crate) async fn prepare_backup(
     if let Some(problem) = context.backups.control.problem(&passphrase) {
         return Err(Problem::invalid("passphrase", problem));
     }
-    Ok((StatusCode::CREATED, Json(ReadyBackup { id: context.backups.prepare(passphrase) })))
+    let point = match (input.plan, input.point) {
+        (None, None) => None,
+        (Some(plan), Some(point)) => {
+            let repository = context.plans().repository(plan)?;
+            let info = repository.point(point).await?.info.clone();
+            Some((repository, info))
+        }
+        _ => return Err(Problem::invalid("point", "a plan and a point are named together")),
+    };
+    let id = context.backups.prepare(WantedBackup { passphrase, point });
+    Ok((StatusCode::CREATED, Json(ReadyBackup { id })))
 }
 
 /// Makes the backup that was asked for, while it is taken. One that breaks off has no end, and says so when it is looked at.
@@ -67,14 +83,15 @@ pub(crate) async fn take_backup(
     caller: Caller,
     At(id): At<Uuid>,
 ) -> Result<Response, Problem> {
-    let passphrase = context.backups.take(id).ok_or_else(|| Problem::not_found("backup"))?;
-    let begun = context.backups.control.begin(caller.actor, passphrase);
+    let wanted = context.backups.take(id).ok_or_else(|| Problem::not_found("backup"))?;
+    let at = wanted.point.as_ref().map_or(context.env.clock.now(), |(_, point)| point.at);
+    let begun = context.backups.control.begin(caller.actor, wanted);
     let bytes = begun.map_err(|text| Problem::new(StatusCode::CONFLICT, "no_backup", text))?;
     let pieces = futures_util::stream::unfold(bytes, |mut bytes| async move {
         let piece = bytes.recv().await?;
         Some((piece.map_err(io::Error::other), bytes))
     });
-    let name = file_name(&context);
+    let name = file_name(&context, at.0 / 1000);
     let headers = [
         (header::CONTENT_TYPE, "application/octet-stream".to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\"")),
@@ -85,9 +102,8 @@ pub(crate) async fn take_backup(
 }
 
 /// Such as `example.test-2026-12-23.posthouse`.
-fn file_name(context: &Context) -> String {
-    let now = context.env.clock.now().0 / 1000;
-    let day = OffsetDateTime::from_unix_timestamp(i64::try_from(now).unwrap_or(0)).ok();
+fn file_name(context: &Context, seconds: u64) -> String {
+    let day = OffsetDateTime::from_unix_timestamp(i64::try_from(seconds).unwrap_or(0)).ok();
     let day = day.and_then(|now| now.format(format_description!("[year]-[month]-[day]")).ok());
     format!("{}-{}.posthouse", context.directory.cluster_name(), day.unwrap_or_default())
 }

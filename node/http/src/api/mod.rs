@@ -5,6 +5,7 @@ mod accounts;
 mod aliases;
 mod appearance;
 mod audit;
+mod backup_plans;
 mod backups;
 mod bin;
 mod bounds;
@@ -394,6 +395,15 @@ operations! {
     GET    "/backups"                  Read           backups::backup_status;
     POST   "/backups"                  Full           backups::prepare_backup;
     GET    "/backups/{id}"             Full           backups::take_backup;
+    GET    "/backup-plans"             Read           backup_plans::list_backup_plans;
+    POST   "/backup-plans"             Full           backup_plans::create_backup_plan;
+    GET    "/backup-plans/{id}"        Read           backup_plans::get_backup_plan;
+    PUT    "/backup-plans/{id}"        Full           backup_plans::change_backup_plan;
+    DELETE "/backup-plans/{id}"        Full           backup_plans::remove_backup_plan;
+    POST   "/backup-plans/{id}/runs"   Full           backup_plans::run_backup_plan;
+    POST   "/backup-plans/{id}/rehearsals" Full       backup_plans::rehearse_backup_plan;
+    POST   "/backup-plans/{id}/take-over" Full        backup_plans::take_backup_plan_over;
+    GET    "/backup-plans/{id}/points" Read           backup_plans::list_restore_points;
     GET    "/audit"                    Read           audit::list_audit;
     POST   "/demo/users"               Full           demo::make_demo_users;
 }

@@ -242,6 +242,9 @@ fn problems(context: &Context, groups: &[RaftGroup], disk_free: Option<u64>) -> 
             "Open \"DNS records\" and enter them where your domain is administered.",
         );
     }
+    for trouble in context.plans().troubles() {
+        add(trouble.grave, trouble.message, &trouble.remedy);
+    }
     problems.extend(tls::problems(context));
     problems.sort_by_key(|problem| !problem.grave);
     problems

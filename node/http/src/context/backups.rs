@@ -1,12 +1,13 @@
 //! Backups as administrators take them.
 
 use std::{
-    sync::Arc,
+    sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
 
 use axum::body::Bytes;
 use parking_lot::Mutex;
+use posthouse_backups::{Plans, PointInfo, Repository};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::Actor;
 use serde::{Deserialize, Serialize};
@@ -35,11 +36,19 @@ pub struct LastBackup {
     pub bytes: u64,
 }
 
+/// A backup in one file that somebody has asked for.
+pub struct WantedBackup {
+    /// What it is encrypted with.
+    pub passphrase: Zeroizing<String>,
+    /// The restore point that it is made of; `None`: the present.
+    pub point: Option<(Repository, PointInfo)>,
+}
+
 /// Makes backups.
 pub trait BackupControl: Send + Sync {
-    /// Begins one of the whole domain, encrypted with this passphrase. It goes on as fast as its bytes are taken, and ends when nobody
+    /// Begins one of the whole domain. It goes on as fast as its bytes are taken, and ends when nobody
     /// does. The error is for the administrator.
-    fn begin(&self, actor: Actor, passphrase: Zeroizing<String>) -> Result<BackupBytes, String>;
+    fn begin(&self, actor: Actor, wanted: WantedBackup) -> Result<BackupBytes, String>;
 
     /// Why a passphrase is not taken, if so.
     fn problem(&self, passphrase: &str) -> Option<String>;
@@ -51,7 +60,7 @@ pub trait BackupControl: Send + Sync {
 /// A backup that was asked for and is about to be taken: a browser can only fetch a large file by a plain address.
 struct Ticket {
     id: Uuid,
-    passphrase: Zeroizing<String>,
+    wanted: WantedBackup,
     until: Instant,
 }
 
@@ -60,25 +69,34 @@ pub struct Backups {
     /// Makes them.
     pub control: Arc<dyn BackupControl>,
     waiting: Mutex<Option<Ticket>>,
+    plans: OnceLock<Plans>,
+}
+
+impl super::Context {
+    /// The plans for backups.
+    pub fn plans(&self) -> &Plans {
+        let new = || Plans::new(self.directory.clone(), self.auth.clone(), self.env.clone());
+        self.backups.plans.get_or_init(new)
+    }
 }
 
 impl Backups {
     /// None waits.
     pub fn new(control: Arc<dyn BackupControl>) -> Self {
-        Self { control, waiting: Mutex::default() }
+        Self { control, waiting: Mutex::default(), plans: OnceLock::new() }
     }
 
     /// The number by which the backup can be taken, once, within a minute. One that waited before does not count any more.
-    pub(crate) fn prepare(&self, passphrase: Zeroizing<String>) -> Uuid {
+    pub(crate) fn prepare(&self, wanted: WantedBackup) -> Uuid {
         let (id, until) = (Uuid::new_v4(), Instant::now() + WAITS);
-        *self.waiting.lock() = Some(Ticket { id, passphrase, until });
+        *self.waiting.lock() = Some(Ticket { id, wanted, until });
         id
     }
 
-    /// The passphrase of the backup that waits under this number.
-    pub(crate) fn take(&self, id: Uuid) -> Option<Zeroizing<String>> {
+    /// The backup that waits under this number.
+    pub(crate) fn take(&self, id: Uuid) -> Option<WantedBackup> {
         let ticket = self.waiting.lock().take_if(|ticket| ticket.id == id)?;
-        (ticket.until > Instant::now()).then_some(ticket.passphrase)
+        (ticket.until > Instant::now()).then_some(ticket.wanted)
     }
 }
 
@@ -87,7 +105,7 @@ impl Backups {
 pub struct NoBackups;
 
 impl BackupControl for NoBackups {
-    fn begin(&self, _: Actor, _: Zeroizing<String>) -> Result<BackupBytes, String> {
+    fn begin(&self, _: Actor, _: WantedBackup) -> Result<BackupBytes, String> {
         Err("there are no backups here".to_owned())
     }
 
