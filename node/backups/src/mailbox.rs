@@ -11,7 +11,7 @@ use posthouse_cluster::{Environment, GroupId};
 use posthouse_store::{
     BodyHash, Export, Exported, Folder, FolderId, FolderState, FolderUse, Item, MailEnvelope,
     MailboxId, MailboxState, Message, ModSeq, MoveStep, MovedEmail, MovedItem, ObjectRow, Position,
-    Property, Refusal, Request, Response, StoreError, Stores, Uid, UidSet,
+    Property, Refusal, Request, Response, StoreError, Stores, TrailRow, Uid, UidSet,
 };
 
 use crate::BackupError;
@@ -229,12 +229,14 @@ impl<'a> Source<'a> {
     /// What a folder has besides its items. Removed objects are of use only to programs that will begin anew.
     async fn read_objects(&self, folder: &Folder, known: &mut Changes) -> Asked<()> {
         let (mailbox, is_mail, folder) = (self.mailbox, folder.purpose.is_mail(), folder.id);
-        if is_mail {
+        // folders of mail note since when their items are there
+        if is_mail && self.stores.level() < Request::BIN_LEVEL {
             return Ok(Ok(()));
         }
         let mut after = known.since.map_or((0, 0), |since| (since, u64::MAX));
         known.objects.rows.clear();
-        loop {
+        let mut has_more = !is_mail;
+        while has_more {
             let rows = match self.export(Export::Objects { mailbox, folder, after }).await? {
                 Ok(Exported::Objects(rows)) => rows,
                 Ok(_) => return Err(unavailable("an answer of another kind")),
@@ -242,11 +244,8 @@ impl<'a> Source<'a> {
             };
             let Some(last) = rows.last() else { break };
             after = (last.modseq, last.id.0);
-            let is_full = rows.len() >= MoveStep::PORTION;
+            has_more = rows.len() >= MoveStep::PORTION;
             known.objects.rows.extend(rows.into_iter().filter(|row| row.uid > 0));
-            if !is_full {
-                break;
-            }
         }
         match self.export(Export::Properties { mailbox, folder }).await? {
             Ok(Exported::Properties(properties)) => known.objects.properties = properties,
@@ -275,6 +274,26 @@ impl<'a> Source<'a> {
         let Some(last) = emails.last() else { return Ok(None) };
         *after = Position { modseq: last.modseq, uid: last.uid };
         Ok(Some(emails))
+    }
+
+    /// The next rows of the trail of who moved and deleted. `until` notes where it ended at first: one that never rests holds nobody.
+    pub(crate) async fn trail(
+        &self,
+        after: &mut u64,
+        until: &mut Option<u64>,
+    ) -> Result<Option<Vec<TrailRow>>, BackupError> {
+        if self.stores.level() < Request::BIN_LEVEL || until.is_some_and(|until| *after >= until) {
+            return Ok(None);
+        }
+        match self.export(Export::Trail { mailbox: self.mailbox, after: *after }).await? {
+            Ok(Exported::Trail { rows, last }) => {
+                until.get_or_insert(last);
+                *after = rows.last().map_or(*after, |row| row.number);
+                Ok((!rows.is_empty()).then_some(rows))
+            }
+            Ok(_) => Err(unavailable("an answer of another kind")),
+            Err(Gone) => Ok(None),
+        }
     }
 
     /// Envelopes of some messages of a folder; those that have gone meanwhile, or cannot be read, are left out.

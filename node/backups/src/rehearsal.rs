@@ -20,7 +20,7 @@ use crate::{
         of_point::{Choice, Unfolding, portions},
     },
     mailbox::{Changes, Source},
-    repository::pack::hash_of,
+    repository::{pack::hash_of, point::MailboxList},
     views::note,
 };
 
@@ -137,8 +137,9 @@ impl Rehearsal<'_> {
     async fn mailboxes(&mut self, point: &Arc<Point>) -> Result<()> {
         let (mut slice, mut bytes): (Choice, u64) = Default::default();
         for mailbox in &point.mailboxes {
-            let folders = match self.repository.folders(mailbox).await {
-                Ok(folders) => folders,
+            let MailboxList { folders, trail } = match self.repository.read_list(mailbox.list).await
+            {
+                Ok(list) => list,
                 Err(BackupError::Lost(_)) => {
                     self.repository.note_damage(mailbox.list.pack);
                     self.differs(mailbox, "the list of its folders is lost");
@@ -156,9 +157,10 @@ impl Rehearsal<'_> {
             for (at, folder) in folders.into_iter().enumerate() {
                 for piece in folder.pieces {
                     if bytes > 0 && bytes + piece.bytes > self.slice {
+                        let folders = std::mem::replace(&mut some, bare.clone());
                         slice.push((
                             mailbox.clone(),
-                            Some(std::mem::replace(&mut some, bare.clone())),
+                            Some(MailboxList { folders, trail: Vec::new() }),
                         ));
                         self.try_slice(point, std::mem::take(&mut slice)).await?;
                         bytes = 0;
@@ -167,7 +169,7 @@ impl Rehearsal<'_> {
                     some[at].pieces.push(piece);
                 }
             }
-            slice.push((mailbox.clone(), Some(some)));
+            slice.push((mailbox.clone(), Some(MailboxList { folders: some, trail })));
             self.report.mailboxes += 1;
             self.progress.lock().done += 1;
         }
@@ -177,8 +179,10 @@ impl Rehearsal<'_> {
     async fn try_slice(&mut self, point: &Arc<Point>, slice: Choice) -> Result<()> {
         clear(self.scratch).await?;
         tokio::fs::create_dir_all(self.scratch).await?;
-        let pieces =
-            slice.iter().flat_map(|one| one.1.iter().flatten()).flat_map(|one| &one.pieces);
+        let pieces = slice
+            .iter()
+            .flat_map(|one| one.1.iter().flat_map(|list| &list.folders))
+            .flat_map(|one| &one.pieces);
         // in the log and in the store; and mail must still find room
         let wanted = 3 * pieces.map(|piece| piece.bytes).sum::<u64>() + 4 * Store::RESERVE;
         if self.env.disk.free_space(self.scratch)? < wanted {
@@ -198,8 +202,8 @@ impl Rehearsal<'_> {
             note(&mut self.report.differences, &line);
         }
         let stores = Stores::single(store);
-        for (mailbox, folders) in slice {
-            self.compare(&stores, &mailbox, folders.unwrap_or_default()).await?;
+        for (mailbox, list) in slice {
+            self.compare(&stores, &mailbox, list.unwrap_or_default().folders).await?;
         }
         scratch.0 = None;
         node.shutdown().await.map_err(BackupError::storage)

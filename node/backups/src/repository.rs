@@ -65,7 +65,7 @@ impl Repository {
 
     /// The folders, calendars and address books of a mailbox.
     pub async fn folders(&self, mailbox: &SavedMailbox) -> Result<Vec<SavedFolder>> {
-        self.read_list(mailbox.list).await
+        Ok(self.read_list::<point::MailboxList>(mailbox.list).await?.folders)
     }
 
     /// Some items of a folder, in ascending order of uids.

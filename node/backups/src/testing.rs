@@ -324,6 +324,11 @@ impl World {
     pub(crate) async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let (node, parts) = open(folder.path(), 1, 1).await;
+        Self::on(folder, node, parts).await
+    }
+
+    /// The same on a blank node.
+    pub(crate) async fn on(folder: tempfile::TempDir, node: Node, parts: Parts) -> Self {
         begin_domain(&parts).await;
         let mut world = Self::of(folder, node, parts, Arc::default());
         let input = PlanInput { passphrase: Some(PASSPHRASE.to_owned().into()), ..input() };

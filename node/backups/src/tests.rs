@@ -1,1 +1,87 @@
-//! Plans from their first run to a restore.
+//! Plans from their first run to a restore, over a real store and a place that fails as it is told.
+
+mod faults;
+mod points;
+mod times;
+
+use std::collections::BTreeSet;
+
+use posthouse_store::{BodyHash, Flags, Folder, MailboxId, Request, UidSet};
+
+use crate::{Parts, Repository, mailbox::Source, testing::*};
+
+/// Mailbox, folder, uid, hash and flags of everything.
+type Everything = BTreeSet<(MailboxId, String, u32, BodyHash, u8, Vec<String>)>;
+
+fn row(
+    mailbox: MailboxId,
+    folder: &Folder,
+    item: &posthouse_store::MovedItem,
+) -> (MailboxId, String, u32, BodyHash, u8, Vec<String>) {
+    let Flags { system, keywords } = item.flags.clone();
+    (mailbox, folder.name.clone(), item.uid, item.body, system, keywords)
+}
+
+/// What the stores have.
+async fn live(parts: &Parts) -> Everything {
+    let mut all = Everything::new();
+    for one in crate::mailboxes::all(parts).await.0 {
+        let source = Source::new(&parts.stores, &parts.env, one.id, one.store);
+        for (folder, changes) in source.index(&Default::default()).await.unwrap().unwrap().folders {
+            all.extend(
+                changes.unwrap().items.values().map(|item| row(one.id, &folder.folder, item)),
+            );
+        }
+    }
+    all
+}
+
+/// What can be read of a point with its bodies, by somebody who has not read anything yet.
+async fn saved(repository: &Repository, id: u64) -> Everything {
+    let (repository, mut all) = (repository.afresh(), Everything::new());
+    for mailbox in &repository.point(id).await.unwrap().mailboxes {
+        for folder in repository.folders(mailbox).await.unwrap_or_default() {
+            for piece in &folder.pieces {
+                let items = repository.items(piece).await.unwrap_or_default();
+                let addresses: Vec<_> = items.iter().map(|one| one.address()).collect();
+                let bodies = repository.bodies(&addresses).await.unwrap();
+                let whole = items.iter().filter(|one| bodies.contains_key(&one.address()));
+                all.extend(whole.map(|one| row(mailbox.id, &folder.state.folder, &one.item)));
+            }
+        }
+    }
+    all
+}
+
+async fn folder(parts: &Parts, mailbox: MailboxId, name: &str) -> Folder {
+    folders(parts, mailbox).await.into_iter().find(|one| one.name == name).unwrap()
+}
+
+async fn remove(parts: &Parts, mailbox: MailboxId, first: u32, last: u32) {
+    let (folder, uids) = (folder(parts, mailbox, "INBOX").await.id, UidSet(vec![(first, last)]));
+    ask(parts, Request::Remove { mailbox, folder, uids }).await;
+}
+
+/// So many different messages into INBOX.
+async fn fill(parts: &Parts, mailbox: MailboxId, name: &str, count: usize, size: usize) {
+    append_all(parts, mailbox, "INBOX", (0..count).map(|n| format!("{name} {n}")), size).await;
+}
+
+/// Paths at the place that begin so.
+fn paths(world: &World, beginning: &str) -> Vec<String> {
+    let shelf = world.place.0.lock();
+    shelf.files.keys().filter(|path| path.starts_with(beginning)).cloned().collect()
+}
+
+/// Bytes that were written below that folder since this was asked last.
+fn written(world: &World, top: &str) -> usize {
+    world.place.0.lock().written.remove(top).unwrap_or(0)
+}
+
+fn flip(world: &World, path: &str, from_end: usize) {
+    let mut shelf = world.place.0.lock();
+    let mut bytes = shelf.files[path].to_vec();
+    let at = bytes.len() - from_end;
+    bytes[at] ^= 1;
+    shelf.files.insert(path.to_owned(), bytes.into());
+}

@@ -11,7 +11,6 @@ use axum::{
 use posthouse_backups::{BackupError, PointInfo, Repository};
 use posthouse_places::Location;
 use serde::{Deserialize, Serialize};
-use tokio::sync::watch;
 
 use super::{Refusal, Shared, WebSetup, admit, restore::refused};
 use crate::Password;

@@ -164,6 +164,10 @@ impl Writer {
                 self.put(&Record::Objects { folder, objects: some.to_vec() }).await?;
             }
         }
+        let (mut after, mut until) = (0, None);
+        while let Some(rows) = source.trail(&mut after, &mut until).await? {
+            self.put(&Record::Trail(rows)).await?;
+        }
         self.contents.mailboxes += 1;
         self.put(&Record::MailboxEnd).await
     }

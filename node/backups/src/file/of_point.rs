@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     BackupError, Point, Repository, Result, SavedFolder, SavedItem, SavedMailbox,
-    repository::point::decode,
+    repository::point::{MailboxList, decode},
 };
 
 /// Records that are read ahead.
@@ -23,7 +23,7 @@ const AHEAD: usize = 4;
 const PARTS: usize = 64;
 
 /// Which mailboxes, each with these of its folders and pieces, or with all.
-pub(crate) type Choice = Vec<(SavedMailbox, Option<Vec<SavedFolder>>)>;
+pub(crate) type Choice = Vec<(SavedMailbox, Option<MailboxList>)>;
 
 /// Records of a point, read while the ones before are used.
 pub(crate) struct Unfolding {
@@ -89,7 +89,7 @@ impl Reading {
         for (mailbox, folders) in choice {
             let folders = match folders {
                 Some(folders) => Ok(folders),
-                None => self.repository.folders(&mailbox).await,
+                None => self.repository.read_list(mailbox.list).await,
             };
             match folders {
                 Ok(folders) => self.mailbox(&mailbox, folders).await?,
@@ -104,7 +104,8 @@ impl Reading {
         self.lost.lock().push(format!("{}: {count} lost of {folder}", mailbox.whose.shown()));
     }
 
-    async fn mailbox(&mut self, mailbox: &SavedMailbox, folders: Vec<SavedFolder>) -> Result<()> {
+    async fn mailbox(&mut self, mailbox: &SavedMailbox, list: MailboxList) -> Result<()> {
+        let MailboxList { folders, trail } = list;
         let named = folders.iter().map(|folder| folder.state.clone()).collect();
         self.put(Record::Mailbox { id: mailbox.id, state: mailbox.state, folders: named }).await?;
         for SavedFolder { state, properties, pieces } in folders {
@@ -123,6 +124,16 @@ impl Reading {
             }
             if !properties.is_empty() {
                 self.put(Record::Properties { folder, properties }).await?;
+            }
+        }
+        for part in trail {
+            match self.repository.read_list(part.list).await {
+                Ok(rows) => self.put(Record::Trail(rows)).await?,
+                Err(BackupError::Lost(_)) => {
+                    self.repository.note_damage(part.list.pack);
+                    self.lose(mailbox, "the parts of its trail", 1);
+                }
+                Err(error) => return Err(error),
             }
         }
         self.contents.mailboxes += 1;

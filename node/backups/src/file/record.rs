@@ -4,7 +4,7 @@ use bytes::Bytes;
 use posthouse_cluster::Timestamp;
 use posthouse_store::{
     FolderId, FolderState, MailboxId, MailboxState, Message, MovedEmail, MovedItem, ObjectRow,
-    Property, Store,
+    Property, Store, TrailRow,
 };
 use serde::{Deserialize, Serialize};
 
@@ -75,6 +75,8 @@ pub(crate) enum Record {
     Objects { folder: FolderId, objects: Vec<ObjectRow> },
     /// Ids and threads of items of a folder of mail.
     Emails { folder: FolderId, emails: Vec<MovedEmail> },
+    /// Who moved and deleted in the mailbox.
+    Trail(Vec<TrailRow>),
 }
 
 impl Record {

@@ -146,6 +146,9 @@ impl<R: AsyncRead + Unpin + Send> Restore<R> {
                 (Some(Record::Emails { folder, emails }), Some(one)) => {
                     one.take(store, Portion::Emails { folder, emails }).await?;
                 }
+                (Some(Record::Trail(rows)), Some(one)) => {
+                    one.take(store, Portion::Trail(rows)).await?;
+                }
                 (Some(Record::MailboxEnd), Some(one)) => {
                     one.end(store).await?;
                     arriving = None;

@@ -119,12 +119,28 @@ pub struct SavedMailbox {
     /// Bytes of those.
     pub bytes: u64,
     pub(crate) state: MailboxState,
-    /// Its folders.
+    /// Its [`MailboxList`].
     pub(crate) list: Address,
     /// Hash of what its store said of it; `None` if something was left out.
     pub(crate) print: Option<[u8; 32]>,
     /// All that it relies on, ascending.
     pub(crate) packs: Vec<PackId>,
+}
+
+/// What a mailbox consists of.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct MailboxList {
+    pub(crate) folders: Vec<SavedFolder>,
+    /// Who moved and deleted, the oldest first.
+    pub(crate) trail: Vec<TrailPart>,
+}
+
+/// Some rows of a trail.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct TrailPart {
+    pub(crate) list: Address,
+    /// Number and time of the last one.
+    pub(crate) last: (u64, Timestamp),
 }
 
 /// A folder, calendar or address book in a point.

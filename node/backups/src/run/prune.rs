@@ -4,8 +4,8 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use super::{Order, Run};
 use crate::{
-    Address, BackupError, Repository, Result, SavedFolder, SavedItem,
-    repository::{Head, pack::PackId},
+    Address, BackupError, Repository, Result, SavedItem,
+    repository::{Head, pack::PackId, point::MailboxList},
 };
 
 /// A pack is written anew when less than so many hundredths of it are needed.
@@ -75,14 +75,14 @@ impl Needs {
     }
 
     /// A list that was not read before. `packs`: what it names.
-    async fn list<T: serde::de::DeserializeOwned>(
+    async fn list<T: serde::de::DeserializeOwned + Default>(
         &mut self,
         repository: &Repository,
         list: Address,
         packs: &[PackId],
-    ) -> Result<Vec<T>> {
+    ) -> Result<T> {
         if !self.lists.insert(list) {
-            return Ok(Vec::new());
+            return Ok(T::default());
         }
         match repository.body(list).await {
             Ok(bytes) => {
@@ -91,7 +91,7 @@ impl Needs {
             }
             Err(BackupError::Lost(_)) => {
                 self.spared.extend(packs);
-                Ok(Vec::new())
+                Ok(T::default())
             }
             Err(error) => Err(error),
         }
@@ -143,10 +143,12 @@ impl Run<'_> {
                 needs.add(*part, 0);
             }
             for mailbox in &point.mailboxes {
-                let folders: Vec<SavedFolder> =
+                let MailboxList { folders, trail } =
                     needs.list(repository, mailbox.list, &mailbox.packs).await?;
+                trail.iter().for_each(|part| needs.add(part.list, 0));
                 for piece in folders.iter().flat_map(|folder| &folder.pieces) {
-                    for one in needs.list::<SavedItem>(repository, piece.list, &piece.packs).await?
+                    for one in
+                        needs.list::<Vec<SavedItem>>(repository, piece.list, &piece.packs).await?
                     {
                         needs.add(one.address(), u64::from(one.item.size));
                     }

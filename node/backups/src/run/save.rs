@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use posthouse_store::{
-    BodyHash, Folder, FolderState, MailboxState, MovedEmail, MovedItem, ObjectRow, Uid, UidSet,
+    BodyHash, Folder, FolderState, FolderUse, MailboxState, MovedEmail, MovedItem, ObjectRow, Uid,
+    UidSet,
 };
 
 use super::{Run, label};
@@ -13,9 +14,12 @@ use crate::{
     mailbox::{Changes, Index, Source},
     repository::{
         pack::{Blob, PackId, Sort},
-        point::each_once,
+        point::{MailboxList, TrailPart, each_once},
     },
 };
+
+/// After so many milliseconds stores have forgotten a row of the trail.
+const TRAIL: u64 = (posthouse_store::Trace::DAYS + 2) * 86_400_000;
 
 /// What is new of the items of one piece.
 #[derive(Default)]
@@ -54,7 +58,7 @@ impl Run<'_> {
                 return Ok(saved);
             }
         }
-        let saved = self.save_changes(source, whose, Vec::new()).await?;
+        let saved = self.save_changes(source, whose, MailboxList::default()).await?;
         saved.map_err(|Unfit| BackupError::unavailable("its lists contradict each other"))
     }
 
@@ -84,7 +88,7 @@ impl Run<'_> {
         &mut self,
         source: &Source<'_>,
         whose: &Whose,
-        before: Vec<SavedFolder>,
+        MailboxList { folders: before, trail }: MailboxList,
     ) -> Result<Result<Option<SavedMailbox>, Unfit>> {
         let known = before.iter().map(|one| (one.state.folder.id, one.state.folder.clone()));
         let known = known.collect();
@@ -116,7 +120,10 @@ impl Run<'_> {
             }
             saved.push(SavedFolder { state, properties, pieces });
         }
-        let list = self.packer.list(&saved).await?;
+        let trail = self.save_trail(source, trail).await?;
+        let whole = MailboxList { folders: saved, trail };
+        let (list, saved) = (self.packer.list(&whole).await?, &whole.folders);
+        let own = whole.trail.iter().map(|part| part.list.pack).chain([list.pack]);
         let pieces = || saved.iter().flat_map(|folder| &folder.pieces);
         let now = print(&state, &saved.iter().map(|one| &one.state).collect::<Vec<_>>())?;
         Ok(Ok(Some(SavedMailbox {
@@ -127,8 +134,26 @@ impl Run<'_> {
             state,
             list,
             print: is_all.then_some(now),
-            packs: each_once(pieces().flat_map(|one| one.packs.iter().copied()).chain([list.pack])),
+            packs: each_once(pieces().flat_map(|one| one.packs.iter().copied()).chain(own)),
         })))
+    }
+
+    /// The parts that still count, and new ones.
+    async fn save_trail(
+        &mut self,
+        source: &Source<'_>,
+        mut parts: Vec<TrailPart>,
+    ) -> Result<Vec<TrailPart>> {
+        if parts.iter().any(|part| self.hurt.contains(&part.list.pack)) {
+            parts.clear();
+        }
+        let (mut after, mut until) = (parts.last().map_or(0, |part| part.last.0), None);
+        parts.retain(|part| part.last.1.0.saturating_add(TRAIL) > self.order.start.at.0);
+        while let Some(rows) = source.trail(&mut after, &mut until).await? {
+            let newest = rows.iter().map(|row| row.at).max().unwrap_or_default();
+            parts.push(TrailPart { list: self.packer.list(&rows).await?, last: (after, newest) });
+        }
+        Ok(parts)
     }
 
     async fn save_folder(
@@ -231,7 +256,10 @@ impl Run<'_> {
         let open: Vec<_> = all.values().filter(is_open).map(|one| one.item.clone()).collect();
         let mut found = self.packer.find(open.iter().map(|item| item.body).collect()).await?;
         for some in portions(&open, |item| item.size) {
-            let lacks_label = |uid: Uid| new.contains(&uid) && !envelopes.contains_key(&uid);
+            // nobody browses the bin of a point
+            let is_shown = folder.purpose != FolderUse::Bin;
+            let lacks_label =
+                |uid: Uid| is_shown && new.contains(&uid) && !envelopes.contains_key(&uid);
             let wanted =
                 some.iter().filter(|one| !found.contains_key(&one.body) || lacks_label(one.uid));
             let wanted: HashSet<BodyHash> = wanted.map(|item| item.body).collect();
