@@ -24,6 +24,7 @@ mod cluster;
 mod cluster_screen;
 mod contacts;
 mod directory;
+mod export;
 mod imports;
 mod keeping;
 mod kept;
@@ -126,6 +127,9 @@ enum Command {
     /// How long deleted items can be got back, and what is cleaned out by age.
     #[command(subcommand)]
     Keeping(keeping::KeepingCommand),
+    /// Moving out: a mailbox or a domain as mbox or Maildir, with .ics and .vcf.
+    #[command(subcommand)]
+    Export(export::ExportCommand),
     /// Templates for new users.
     #[command(subcommand)]
     Template(imports::TemplateCommand),
@@ -305,6 +309,7 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
         Command::User(command) => accounts::user(&session, command).await,
         Command::Kept(command) => kept::kept(&session, command).await,
         Command::Keeping(command) => keeping::keeping(&session, command).await,
+        Command::Export(command) => export::export(&session, command).await,
         Command::Template(command) => imports::template(&session, command).await,
         Command::Group(command) => accounts::group(&session, command).await,
         Command::Alias(command) => accounts::alias(&session, command).await,

@@ -73,6 +73,15 @@ fn a_user_looks_after_the_own_account_in_the_browser() -> Result<()> {
 }
 
 #[test]
+fn lists_come_in_and_mailboxes_go_out_in_the_browser() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut command = scenarios("export.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    run(&mut command, "import and export")
+}
+
+#[test]
 fn calendars_are_shared_and_imported_in_the_browser() -> Result<()> {
     install()?;
     let node = TestNode::start()?;

@@ -6,6 +6,7 @@
 //! | who is next, on the node that does the work | [`Runner`] |
 //! | one run for one person | `run`, with `mail` and `objects` |
 //! | what was brought | `ledger` |
+//! | mailboxes as files | [`out`] |
 #![forbid(unsafe_code)]
 
 mod control;
@@ -17,6 +18,7 @@ mod mail;
 mod names;
 mod objects;
 mod origin;
+pub mod out;
 mod pace;
 mod patient;
 mod plan;

@@ -24,6 +24,7 @@ const STEP: usize = 25;
 
 const ROWS: &[Column] = &[
     ("LINE", "line"),
+    ("KIND", "kind"),
     ("NAME", "name"),
     ("DISPLAY NAME", "display_name"),
     ("STATE", "state"),
@@ -39,7 +40,8 @@ const TEMPLATES: &[Column] = &[
 
 #[derive(Debug, Args)]
 pub(super) struct ImportArguments {
-    /// The file: CSV with a first line that names the columns, `-` for standard input.
+    /// The file, `-` for standard input: CSV with a first line that names the columns, Kerio's users.cfg, the output of zmprov, a
+    /// passwd-file, or aliases or virtual of Postfix.
     #[arg(required_unless_present = "directory")]
     file: Option<PathBuf>,
     /// Import the users of a directory instead. This TOML file says which, with the fields of `posthouse source add`.
@@ -54,6 +56,9 @@ pub(super) struct ImportArguments {
     /// Domain of the users; the primary one if left out.
     #[arg(long)]
     domain: Option<String>,
+    /// Make the groups that the column Groups names and that are not there.
+    #[arg(long)]
+    make_groups: bool,
     /// Template for the users.
     #[arg(long)]
     template: Option<String>,
@@ -171,7 +176,8 @@ pub(super) async fn import(session: &Session, arguments: ImportArguments) -> Res
     let generate = passwords.is_some();
     let mut rows = Vec::new();
     for text in texts {
-        let options = json!({ "text": text, "domain": domain, "template": template, "generate_passwords": generate });
+        let options = json!({ "text": text, "domain": domain, "template": template, "generate_passwords": generate,
+            "make_groups": arguments.make_groups });
         let made = import_table(session, &options, arguments.dry_run, &mut passwords);
         rows.extend(made.await?);
     }
@@ -218,6 +224,9 @@ async fn import_table(
     let checked = session.post("users/import", &body(&[])).await?;
     for column in checked["unknown_columns"].as_array().into_iter().flatten() {
         eprintln!("The column {column} is not known and not read.");
+    }
+    for note in checked["notes"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+        eprintln!("{}", note.chars().map(super::output::visible).collect::<String>());
     }
     let mut rows: Vec<Value> = checked["rows"].as_array().cloned().unwrap_or_default();
     if !dry_run {

@@ -95,7 +95,20 @@ fn kind(
     domain: DomainId,
     (input, before): (&AliasInput, Option<&Account>),
 ) -> Result<Kind, Problem> {
-    let targets = accounts::written_out(context, domain, "targets", &input.targets)?;
+    Ok(Kind::Alias(AliasInfo {
+        targets: targets(context, caller, domain, &input.targets, before)?,
+    }))
+}
+
+/// Targets as they are stored, if the caller may name them.
+pub(super) fn targets(
+    context: &Context,
+    caller: &Caller,
+    domain: DomainId,
+    wanted: &[String],
+    before: Option<&Account>,
+) -> Result<Vec<String>, Problem> {
+    let targets = accounts::written_out(context, domain, "targets", wanted)?;
     if targets.is_empty() {
         return Err(Problem::invalid("targets", "an alias needs at least one target"));
     }
@@ -108,7 +121,7 @@ fn kind(
         let text = "a target in another domain is not open to everybody";
         return Err(Problem::forbidden(text));
     }
-    Ok(Kind::Alias(AliasInfo { targets }))
+    Ok(targets)
 }
 
 /// Whether this is a list of a domain that is none of the caller's, and not open to everybody. Whatever leads there has no rule of its own

@@ -20,6 +20,7 @@ mod demo_names;
 mod demo_objects;
 mod devices;
 mod domains;
+mod exports;
 mod failures;
 mod groups;
 mod imports;
@@ -285,6 +286,9 @@ operations! {
     POST   "/users/{id}/unlock"        ChangeAccounts people::unlock_user;
     GET    "/groups"                   SeeAccounts    groups::list_groups;
     POST   "/groups"                   ChangeAccounts groups::create_group;
+    GET    "/session/export"           SignedOn       exports::export_own_mailbox;
+    GET    "/mailboxes/{id}/export"    ChangeAccounts exports::export_mailbox;
+    GET    "/domains/{id}/export"      ChangeAccounts exports::export_domain;
     GET    "/users/export"             SeeAccounts    imports::export_users;
     POST   "/users/import"             ChangeAccounts imports::import_users, up to imports::MAX_TABLE;
     POST   "/users/import/text"        ChangeAccounts imports::table_text;

@@ -253,12 +253,16 @@ const KNOWN: &[(Column, &[&str])] = &[
     ),
 ];
 
+/// A title as it is compared.
+pub(super) fn plain(title: &str) -> String {
+    let without = title.split(['[', '(']).next().unwrap_or_default();
+    without.chars().filter(|c| c.is_alphanumeric()).collect::<String>().to_lowercase()
+}
+
 impl Column {
     /// Case, blanks, signs, and remarks in brackets such as `[Required]` do not matter.
     pub(super) fn named(title: &str) -> Self {
-        let without = title.split(['[', '(']).next().unwrap_or_default();
-        let plain: String = without.chars().filter(|c| c.is_alphanumeric()).collect();
-        let plain = plain.to_lowercase();
+        let plain = plain(title);
         let known = KNOWN.iter().find(|(_, titles)| titles.contains(&plain.as_str()));
         known.map_or(Self::Unknown, |(column, _)| *column)
     }

@@ -101,7 +101,8 @@ impl<'a> Judge<'a> {
         if let Err(problem) = self.check(user, &place) {
             return (place.shown, RowState::Bad, problem, None);
         }
-        let generate = self.input.generate_passwords && user.password.is_none();
+        let generate =
+            self.input.generate_passwords && user.password.is_none() && !user.is_disabled;
         let password = generate.then(posthouse_auth::generate_password);
         let made = match self.body(user, &place, password.as_ref()) {
             Ok(body) => users::make(self.context, self.caller, body, &user.groups).await,

@@ -22,14 +22,21 @@ pub(super) struct User {
     /// Fields of the person, as the API names them.
     pub(super) person: Map<String, Value>,
     pub(super) problem: Option<String>,
+    /// On the server that the file is from.
+    pub(super) is_disabled: bool,
 }
 
 /// A table.
+#[derive(Default)]
 pub(super) struct Table {
     pub(super) unknown_columns: Vec<String>,
     pub(super) users: Vec<User>,
+    /// Groups and aliases, with their numbers.
+    pub(super) lists: Vec<(usize, posthouse_foreign::people::List)>,
+    /// What stands out.
+    pub(super) notes: Vec<String>,
     /// What each column means, with its title.
-    columns: Vec<(Column, String)>,
+    pub(super) columns: Vec<(Column, String)>,
 }
 
 /// The first line of tables that are made here. Passwords are in none.
@@ -88,6 +95,9 @@ pub(super) fn line(user: &Written<'_>) -> String {
 impl Table {
     /// Reads a file. The error is for an administrator and names what is wrong with the file as a whole.
     pub(super) fn read(text: &str) -> Result<Self, String> {
+        if let Some(other) = super::others::read(text) {
+            return other;
+        }
         let (text, named) = csv::plain(text);
         let (separator, head) = layout(&text, named);
         let mut records = csv::parse(&text, separator, usize::MAX)?;
@@ -123,6 +133,7 @@ impl Table {
             unknown_columns: unknown.collect(),
             users: records.into_iter().map(|record| user(record, &columns, by_address)).collect(),
             columns,
+            ..Self::default()
         })
     }
 
@@ -247,7 +258,7 @@ fn list(text: &str) -> Vec<String> {
 
 /// Addresses as people list them, or as Exchange and Microsoft 365 do: `SMTP:a@x.test+smtp:b@x.test+SIP:a@x.test`. Of such lists, what
 /// is no mail address is left out, and so is the service's own domain, which stays there.
-fn addresses(text: &str) -> Vec<String> {
+pub(super) fn addresses(text: &str) -> Vec<String> {
     const SCHEMES: [&str; 6] = ["sip", "x500", "x400", "eum", "spo", "smtp"];
     let mut text = text.trim_matches(['{', '}']).to_owned();
     for scheme in SCHEMES {

@@ -8,6 +8,7 @@ import { useDomains } from "../parts/accounts";
 import { Editor } from "../../shared/parts/editor";
 import { fieldError, Loaded } from "../../shared/parts/feedback";
 import { LeaverMail } from "../parts/leaver";
+import { MoveOut } from "../../shared/parts/move-out";
 import { Page } from "../../shared/parts/page";
 import { RemoveButton } from "../../shared/parts/remove";
 import { ScriptForm } from "../parts/script";
@@ -84,6 +85,7 @@ function DomainEditor({ before, close }: { before?: Domain; close: () => void })
           <ScriptForm of={before.id} label="Script for the mail of its users" readOnly={readOnly} load={() => api("get", "/domains/{id}/script", { at: { id: before.id } })}
             save={(body) => api("put", "/domains/{id}/script", { at: { id: before.id }, body })} />
         )}
+        {before && !readOnly && <MoveOut of={`/domains/${before.id}`} title="Export" text="Mail, calendars and contacts of all its mailboxes in one ZIP file. The audit log says who took it." />}
       </Stack>
     </Editor>
   );

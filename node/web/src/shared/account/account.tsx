@@ -7,6 +7,7 @@ import { t } from "../language";
 import { AppPasswords } from "../parts/app-passwords";
 import { Certificates } from "../parts/certificates";
 import { Empty, Loaded } from "../parts/feedback";
+import { MoveOut } from "../parts/move-out";
 import { Page } from "../parts/page";
 import { Calendars } from "../parts/sharing/calendars";
 import { OWN } from "../parts/sharing/home";
@@ -40,6 +41,7 @@ export function AccountPage({ about, ...leaving }: Leaving & { about?: ReactNode
       <Calendars home={OWN} actions={<Devices />} />
       <Rooms />
       <Credentials session={session} />
+      <MoveOut of="/session" title={t("Take everything along")} text={t("Your mail, calendars and contacts in one ZIP file.")} />
       <Stack gap="xs">
         <Title order={2} size="h4">{t("Failed sign-ons with your name")}</Title>
         <Loaded query={failures}>

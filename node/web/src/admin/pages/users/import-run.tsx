@@ -14,6 +14,7 @@ export interface Table {
   text: string;
   domain: string | null;
   template: string | null;
+  make_groups: boolean;
 }
 
 const SIZE = 50;
@@ -27,6 +28,14 @@ const STATES: Record<Row["state"], [string, string]> = {
   exists: ["there already", "gray"],
   bad: ["cannot be made", "red"],
 };
+
+const KINDS: [Row["kind"], string][] = [["user", "users"], ["group", "groups"], ["alias", "aliases"]];
+
+/** Such as "2 users, 1 group". */
+function counted(rows: Row[]): string {
+  const counts = KINDS.map(([kind, many]) => [rows.filter((row) => row.kind === kind).length, kind, many] as const);
+  return counts.filter(([count]) => count > 0).map(([count, one, many]) => `${count} ${count === 1 ? one : many}`).join(", ") || "0 users";
+}
 
 /** What becomes of each line, and making the users in steps: a break in between is gone on from. */
 export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean; undecided: boolean; onBegin: () => void }) {
@@ -50,6 +59,7 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
     onSettled: async () => {
       await queries.invalidateQueries({ queryKey: ["users"] });
       await queries.invalidateQueries({ queryKey: ["groups"] });
+      await queries.invalidateQueries({ queryKey: ["aliases"] });
     },
   });
   const passwords = rows.filter((row) => row.password);
@@ -64,7 +74,7 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
   };
   const all = done.size + waiting.length;
   const ended = done.size > 0 && waiting.length === 0;
-  const made = rows.filter((row) => row.state === "made").length;
+  const made = rows.filter((row) => row.state === "made");
   return (
     <Stack>
       {(make.isPending || done.size > 0) && (
@@ -74,7 +84,7 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
         </div>
       )}
       <ProblemAlert error={make.error} />
-      {ended && <Alert color="green" variant="light" role="status" title={made === 1 ? "1 user was made" : `${made} users were made`} />}
+      {ended && <Alert color="green" variant="light" role="status" title={`${counted(made)} ${made.length === 1 ? "was" : "were"} made`} />}
       {passwords.length > 0 && (
         <Alert color="yellow" variant="light" title="Generated passwords: only now">
           <Text size="sm" mb="xs">They are on this page until you leave it, and nowhere else. Hand them out, then remove the file.</Text>
@@ -84,7 +94,7 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
       {!ended && (
         <Group>
           <Button onClick={() => make.mutate()} loading={make.isPending} disabled={waiting.length === 0 || props.undecided}>
-            {waiting.length === 0 ? "There is nobody to make" : `Make ${waiting.length} ${waiting.length === 1 ? "user" : "users"}`}
+            {waiting.length === 0 ? "There is nobody to make" : `Make ${counted(rows.filter((row) => row.state === "new"))}`}
           </Button>
         </Group>
       )}
@@ -116,6 +126,7 @@ function Rows({ rows }: { rows: Row[] }) {
         columns={[
           { title: "Name", cell: (row) => row.name || "—" },
           { title: "Full name", cell: (row) => row.display_name || "—" },
+          ...(rows.some((row) => row.kind !== "user") ? [{ title: "Kind", cell: (row: Row) => row.kind }] : []),
           { title: "Line", cell: (row) => row.line },
           { title: "State", cell: (row) => <Badge color={STATES[row.state][1]} variant="light">{STATES[row.state][0]}</Badge> },
           { title: "Problem", cell: (row) => (row.problem ? sentence(row.problem) : "—") },

@@ -73,7 +73,7 @@ export function ImportPage() {
     <Page title="Import users" about="Makes local users from a table. Nothing is written before you have seen what becomes of each line."
       actions={!begun && <>
         {rights.full && <Button variant="default" onClick={() => setAsking(true)}>From a directory</Button>}
-        <FileButton onChange={(chosen) => void choose(chosen)} accept=".csv,.txt,.tsv,text/csv,text/plain" inputProps={{ "aria-label": "Table of users" }}>
+        <FileButton onChange={(chosen) => void choose(chosen)} inputProps={{ "aria-label": "Table of users" }}>
           {(props) => <Button {...props} variant={file ? "default" : "filled"}>{file ? "Choose another file" : "Choose a file"}</Button>}
         </FileButton>
       </>}>
@@ -112,6 +112,10 @@ function Explanation() {
           Only Name is needed. There may also be Description, GivenName, Surname, Title, Department, Company, Office, Phone, Mobile, Fax, HomePhone and
           PostalAddress. Lists within a field are divided by commas. Users that are there already are passed over, so the same file can be sent again.
         </Text>
+        <Text size="sm">
+          Groups and aliases come the same way, after their users: from a table with a column Members or Target, Kerio's users.cfg, what Zimbra's zmprov prints, or
+          aliases and virtual of Postfix. Dovecot's passwd-file is read too.
+        </Text>
       </Stack>
     </Paper>
   );
@@ -147,9 +151,10 @@ function Chosen({ file, undecided, onBegin }: { file: { name: string; text: stri
   const [template, setTemplate] = useState<string | null>(null);
   const [generate, setGenerate] = useState(true);
   const [begun, setBegun] = useState(false);
-  const table: Table = { text: file.text, domain, template };
+  const [groups, setGroups] = useState(false);
+  const table: Table = { text: file.text, domain, template, make_groups: groups };
   const checked = useQuery({
-    queryKey: ["import", file.at, domain, template],
+    queryKey: ["import", file.at, domain, template, groups],
     queryFn: () => api("post", "/users/import", { body: { ...table, make: [] } }),
     staleTime: Infinity, gcTime: 0, retry: false,
   });
@@ -167,13 +172,15 @@ function Chosen({ file, undecided, onBegin }: { file: { name: string; text: stri
       </Group>
       <Switch label="Generate passwords for those who have none in the table" description="You can save them once they are made. Without a password nobody can sign on with one." checked={generate}
         disabled={begun} onChange={(e) => setGenerate(e.currentTarget.checked)} />
+      <Switch label="Make the groups that the column Groups names, if they are not there" checked={groups} disabled={begun} onChange={(e) => setGroups(e.currentTarget.checked)} />
       <Loaded query={checked}>
         {(report) => (
           <>
             {report.unknown_columns.length > 0 && (
               <Alert color="yellow" variant="light" title="Some columns are not known and not read">{report.unknown_columns.join(", ")}</Alert>
             )}
-            <ImportRun key={`${domain}-${template}`} table={table} rows={report.rows} generate={generate} undecided={undecided} onBegin={() => { setBegun(true); onBegin(); }} />
+            {report.notes.length > 0 && <Alert color="yellow" variant="light" title="What stands out"><List size="sm">{report.notes.map((note) => <List.Item key={note}>{note}</List.Item>)}</List></Alert>}
+            <ImportRun key={`${domain}-${template}-${groups}`} table={table} rows={report.rows} generate={generate} undecided={undecided} onBegin={() => { setBegun(true); onBegin(); }} />
           </>
         )}
       </Loaded>

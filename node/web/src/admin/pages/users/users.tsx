@@ -10,6 +10,7 @@ import { Editor } from "../../../shared/parts/editor";
 import { ExportButton } from "../../parts/export";
 import { ProblemAlert } from "../../../shared/parts/feedback";
 import { newPerson, PersonFields } from "../../parts/person";
+import { MoveOut } from "../../../shared/parts/move-out";
 import { Calendars } from "../../../shared/parts/sharing/calendars";
 import { MailFolders } from "../../../shared/parts/sharing/mail-folders";
 import { RIGHTS, rightsLabel, useRights } from "../../../shared/session";
@@ -172,7 +173,11 @@ function UserEditor({ before, close, first }: { before?: User; close: () => void
         {before && !readOnly && (
           <Tabs.Panel value="sharing" pt="md">
             {tab === "sharing" && (
-              <Stack gap="lg"><MailFolders home={`/users/${before.id}`} kind={before.purpose} /><Calendars home={`/users/${before.id}`} /></Stack>
+              <Stack gap="lg">
+                <MailFolders home={`/users/${before.id}`} kind={before.purpose} />
+                <Calendars home={`/users/${before.id}`} />
+                <MoveOut of={`/mailboxes/${before.id}`} title="Export" text="Mail, calendars and contacts in one ZIP file. The audit log says who took it." />
+              </Stack>
             )}
           </Tabs.Panel>
         )}

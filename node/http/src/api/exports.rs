@@ -1,0 +1,197 @@
+//! Moving out: a mailbox or a domain as files.
+
+use std::sync::Arc;
+
+use axum::{
+    body::Body,
+    extract::State,
+    http::{StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use parking_lot::Mutex;
+use posthouse_directory::{Account, AccountId, Change, DomainId};
+use posthouse_migration::out::{Export, Format, Packing};
+use posthouse_store::MailboxId;
+use serde::Deserialize;
+use utoipa::IntoParams;
+use uuid::Uuid;
+
+use super::{accounts, kept, users};
+use crate::{
+    Caller, Context, Problem,
+    problem::{At, Params},
+};
+
+/// Most exports of one person at a time on this node: each holds some messages in memory for as long as it is not taken.
+const AT_ONCE: usize = 3;
+static RUNNING: Mutex<Vec<Option<AccountId>>> = Mutex::new(Vec::new());
+
+/// How it is written.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct How {
+    /// Of mail; mbox if missing.
+    #[param(inline)]
+    format: Option<Format>,
+    /// Of the files; ZIP if missing.
+    #[param(inline)]
+    packing: Option<Packing>,
+}
+
+/// A place in [`RUNNING`].
+struct Turn(Option<AccountId>);
+
+impl Turn {
+    fn of(caller: &Caller) -> Result<Self, Problem> {
+        let (who, mut running) =
+            (caller.account.as_ref().map(|account| account.id), RUNNING.lock());
+        if who.is_some() && running.iter().filter(|other| **other == who).count() >= AT_ONCE {
+            let text = format!("{AT_ONCE} exports of yours are running");
+            return Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, "busy", text)
+                .remedy("Wait until one has ended."));
+        }
+        running.push(who);
+        Ok(Self(who))
+    }
+}
+
+impl Drop for Turn {
+    fn drop(&mut self) {
+        let mut running = RUNNING.lock();
+        if let Some(at) = running.iter().position(|other| *other == self.0) {
+            running.swap_remove(at);
+        }
+    }
+}
+
+/// `what`: for the audit log. `name`: of the file.
+async fn export(
+    context: &Context,
+    caller: &Caller,
+    how: How,
+    (what, name): (&str, &str),
+    mailboxes: Vec<(MailboxId, String)>,
+) -> Result<Response, Problem> {
+    let turn = Turn::of(caller)?;
+    let (format, packing) = (how.format.unwrap_or_default(), how.packing.unwrap_or_default());
+    let now = i64::try_from(context.env.clock.now().0 / 1000).unwrap_or(0);
+    let export = Export { stores: context.stores.clone(), mailboxes, format, packing, now };
+    if export.is_too_large().await? {
+        let text = format!(
+            "more than {} messages are too many for a Maildir in a ZIP file",
+            Export::MAX_FILES
+        );
+        return Err(Problem::invalid("format", text)
+            .remedy("Take mbox, or have it written by `posthouse export`."));
+    }
+    // first, so that nobody reads it unnoticed
+    context
+        .directory
+        .change(caller.actor.clone(), Change::Audit(format!("exported {what} {name}")))
+        .await?;
+    let pieces =
+        futures_util::stream::unfold((export.begin(), turn), |(mut bytes, turn)| async move {
+            Some((bytes.recv().await?, (bytes, turn)))
+        });
+    let name = name.replace(|c: char| !c.is_ascii_alphanumeric() && !"@.-".contains(c), "_");
+    let kind = if packing == Packing::Zip { "application/zip" } else { "application/octet-stream" };
+    let headers = [
+        (header::CONTENT_TYPE, kind.to_owned()),
+        (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}.zip\"")),
+        // it is compressed, or stays on the machine
+        (header::CONTENT_ENCODING, "identity".to_owned()),
+    ];
+    Ok((headers, Body::from_stream(pieces)).into_response())
+}
+
+/// What a mailbox is called, if the caller may read it.
+fn opened(context: &Context, caller: &Caller, account: &Account) -> Result<String, Problem> {
+    if !caller.sees(account.domain) || context.directory.store_of(account.id).is_none() {
+        return Err(Problem::not_found("mailbox"));
+    }
+    caller.may_change(account, accounts::effective_rights(context, account))?;
+    Ok(accounts::qualified(context, account))
+}
+
+/// The caller's mail, calendars and contacts as a ZIP file. The audit log says so.
+#[utoipa::path(get, path = "/session/export", tag = "session", params(How),
+    responses((status = 200, content_type = "application/zip", body = Vec<u8>)))]
+pub(crate) async fn export_own_mailbox(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    Params(how): Params<How>,
+) -> Result<Response, Problem> {
+    let account = caller
+        .account
+        .as_ref()
+        .ok_or_else(|| Problem::forbidden("the command line has no mailbox"))?;
+    if caller.reads_only {
+        return Err(Problem::forbidden("an application password does not take a whole mailbox"));
+    }
+    let name = accounts::qualified(&context, account);
+    export(
+        &context,
+        &caller,
+        how,
+        ("the mailbox", &name),
+        vec![(MailboxId(account.id.0), name.clone())],
+    )
+    .await
+}
+
+/// The mailbox of a user, a room or the public folders, or one that is kept, as a ZIP file. The audit log says who took it.
+#[utoipa::path(get, path = "/mailboxes/{id}/export", tag = "users", params(("id" = Uuid, Path), How),
+    responses((status = 200, content_type = "application/zip", body = Vec<u8>)))]
+pub(crate) async fn export_mailbox(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+    Params(how): Params<How>,
+) -> Result<Response, Problem> {
+    let name = match context.directory.account(AccountId(id)) {
+        Some(account) => opened(&context, &caller, &account),
+        None => kept::find_to_open(&context, &caller, id),
+    };
+    // the same for all that is none of the caller's
+    let name = name.map_err(|problem| {
+        if problem.status == StatusCode::NOT_FOUND.as_u16() {
+            Problem::not_found("mailbox")
+        } else {
+            problem
+        }
+    })?;
+    export(&context, &caller, how, ("the mailbox", &name), vec![(MailboxId(id), name.clone())])
+        .await
+}
+
+/// All mailboxes of a domain, the kept ones too, as a ZIP file. Refused if one is that of an administrator above the caller. The audit
+/// log says who took it.
+#[utoipa::path(get, path = "/domains/{id}/export", tag = "domains", params(("id" = Uuid, Path), How),
+    responses((status = 200, content_type = "application/zip", body = Vec<u8>)))]
+pub(crate) async fn export_domain(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+    Params(how): Params<How>,
+) -> Result<Response, Problem> {
+    let (directory, domain): (_, DomainId) =
+        (&context.directory, users::domain_of(&context, &caller, Some(id))?);
+    let rooms = directory
+        .rooms()
+        .into_iter()
+        .filter_map(|id| directory.account(id).map(Arc::unwrap_or_clone));
+    let mut mailboxes = Vec::new();
+    for account in directory.users().chain(rooms) {
+        if account.domain == domain && directory.store_of(account.id).is_some() {
+            mailboxes.push((MailboxId(account.id.0), opened(&context, &caller, &account)?));
+        }
+    }
+    mailboxes.sort_by(|a, b| a.1.cmp(&b.1));
+    for (id, _) in
+        directory.kept_mailboxes().into_iter().filter(|(_, kept)| kept.domain == Some(domain))
+    {
+        mailboxes.push((MailboxId(id.0), kept::find_to_open(&context, &caller, id.0)?));
+    }
+    let name = accounts::domain_name(&context, domain);
+    export(&context, &caller, how, ("all mailboxes of", &name), mailboxes).await
+}

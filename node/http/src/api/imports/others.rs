@@ -1,0 +1,99 @@
+//! Files that are no table of users: what other servers keep or print, and tables of groups or aliases.
+
+use posthouse_foreign::people::{self, List, People};
+use serde_json::Value;
+
+use super::{
+    columns::plain,
+    csv, lists,
+    table::{Table, User, addresses},
+};
+
+const GROUP_ADDRESS: &[&str] =
+    &["groupemail", "groupprimaryemail", "groupaddress", "primarysmtpaddress", "email", "mail"];
+const GROUP_NAME: &[&str] = &["groupname", "group", "displayname", "name"];
+const MEMBERS: &[&str] = &["members", "member", "memberemail", "memberaddress", "mitglieder"];
+const ALIAS: &[&str] = &["alias", "address", "source"];
+const TARGETS: &[&str] = &["deliverto", "target", "targets", "destination", "goto"];
+
+/// `None` if it is none of these.
+pub(super) fn read(text: &str) -> Option<Result<Table, String>> {
+    Some(people::read(text).or_else(|| table_of_lists(text))?.map(table))
+}
+
+/// Their numbers are their places in the order in which they are made.
+fn table(people: People) -> Table {
+    let mut notes = people.notes;
+    let user = |(line, user): (usize, people::User)| {
+        if user.is_disabled {
+            notes.push(format!("{} is disabled there, and gets no password here.", user.name));
+        }
+        User {
+            line,
+            password: user.password.filter(|_| !user.is_disabled),
+            is_disabled: user.is_disabled,
+            name: user.name,
+            display_name: user.display_name,
+            description: user.description,
+            addresses: user.addresses,
+            person: user
+                .person
+                .into_iter()
+                .map(|(field, text)| (field.to_owned(), Value::String(text)))
+                .collect(),
+            ..User::default()
+        }
+    };
+    let users: Vec<_> = (1..).zip(people.users).map(user).collect();
+    let lists = (users.len() + 1..).zip(lists::in_order(people.lists)).collect();
+    Table { users, lists, notes, ..Table::default() }
+}
+
+/// A table with a column for members, or for where an alias leads. A list has one line, or one for each member.
+fn table_of_lists(text: &str) -> Option<Result<People, String>> {
+    let (text, named) = csv::plain(text);
+    // PowerShell writes the type of the objects above them
+    let text = if text.starts_with("#TYPE") { text.split_once('\n')?.1 } else { &text };
+    named.into_iter().chain(csv::SEPARATORS).find_map(|separator| {
+        let titles: Vec<_> = csv::parse(text, separator, 1)
+            .ok()?
+            .pop()?
+            .fields
+            .iter()
+            .map(|title| plain(title))
+            .collect();
+        let column = |known: &[&str]| {
+            known.iter().find_map(|one| titles.iter().position(|title| title == one))
+        };
+        let (is_group, members, address, name) = match (column(MEMBERS), column(TARGETS)) {
+            (Some(members), _) => (true, members, column(GROUP_ADDRESS), column(GROUP_NAME)),
+            (None, Some(targets)) => (false, targets, None, column(ALIAS)),
+            (None, None) => return None,
+        };
+        address.or(name)?;
+        let (further, description) =
+            (column(&["emailaddresses", "proxyaddresses"]), column(&["description"]));
+        let list = |record: &csv::Record| {
+            let cell = |at: Option<usize>| {
+                at.and_then(|at| record.fields.get(at)).map_or("", String::as_str)
+            };
+            let mut all = addresses(&format!("{},{}", cell(address), cell(further)).to_lowercase());
+            let name_of = all.first().cloned().unwrap_or_else(|| cell(name).to_lowercase());
+            all.sort();
+            all.dedup();
+            List {
+                is_group,
+                name: if name_of.starts_with('@') { format!("*{name_of}") } else { name_of },
+                display_name: if is_group { cell(name).to_owned() } else { String::new() },
+                description: cell(description).to_owned(),
+                addresses: all,
+                members: addresses(&cell(Some(members)).to_lowercase()),
+            }
+        };
+        let records = csv::parse(text, separator, usize::MAX);
+        Some(records.map(|all| People {
+            lists: people::merged(all.iter().skip(1).map(list).collect()),
+            ..People::default()
+        }))
+    })
+}

@@ -1,0 +1,95 @@
+//! Makes files of an export that comes as [`super::Packing::Pieces`].
+
+use std::{
+    fs::{DirBuilder, File, OpenOptions},
+    io::{self, Write},
+    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    path::{Component, Path, PathBuf},
+    time::{Duration, SystemTime},
+};
+
+use super::{Written, pack::Piece};
+
+const MAX_LINE: usize = 64 << 10;
+
+/// Writes into a folder, for its owner alone. It replaces no file.
+pub struct Unpacker {
+    root: PathBuf,
+    line: Vec<u8>,
+    /// Bytes of the file before the next line.
+    left: usize,
+    file: Option<(File, SystemTime)>,
+    end: Option<Written>,
+}
+
+fn invalid(why: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, why)
+}
+
+impl Unpacker {
+    /// Into this folder.
+    pub fn new(root: &Path) -> Self {
+        Self { root: root.to_owned(), line: Vec::new(), left: 0, file: None, end: None }
+    }
+
+    /// The next bytes of the stream.
+    pub fn feed(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+        while !bytes.is_empty() {
+            let length = match self.left {
+                0 => bytes.iter().position(|byte| *byte == b'\n').map_or(bytes.len(), |at| at + 1),
+                left => left.min(bytes.len()),
+            };
+            let part;
+            (part, bytes) = bytes.split_at(length);
+            if self.left > 0 {
+                self.file.as_mut().ok_or_else(|| invalid("bytes of no file"))?.0.write_all(part)?;
+                self.left -= length;
+                continue;
+            }
+            self.line.extend_from_slice(part);
+            if self.line.ends_with(b"\n") || self.line.len() > MAX_LINE {
+                let piece = serde_json::from_slice(&std::mem::take(&mut self.line))?;
+                self.take(piece)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn take(&mut self, piece: Piece) -> io::Result<()> {
+        if let Some((file, time)) = self.file.take_if(|_| !matches!(piece, Piece::Bytes(_))) {
+            file.set_modified(time)?;
+        }
+        let make = |folder: &Path| DirBuilder::new().recursive(true).mode(0o700).create(folder);
+        match piece {
+            Piece::Bytes(length) => self.left = length,
+            Piece::Folder(path) => make(&self.within(&path)?)?,
+            Piece::File { path, time, .. } => {
+                let path = self.within(&path)?;
+                path.parent().map(make).transpose()?;
+                let file =
+                    OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+                self.file = Some((
+                    file,
+                    SystemTime::UNIX_EPOCH + Duration::from_secs(time.max(0).unsigned_abs()),
+                ));
+            }
+            Piece::End(written) => self.end = Some(written),
+        }
+        Ok(())
+    }
+
+    fn within(&self, path: &str) -> io::Result<PathBuf> {
+        match Path::new(path).components().all(|part| matches!(part, Component::Normal(_))) {
+            true => Ok(self.root.join(path)),
+            false => Err(invalid("a name leads out of the folder")),
+        }
+    }
+
+    /// What was written, once it is on the disk. An error if the stream broke off.
+    pub fn finish(self) -> io::Result<Written> {
+        let written =
+            self.end.ok_or_else(|| invalid("the export broke off: the node's log says why"))?;
+        nix::unistd::syncfs(File::open(&self.root)?)?;
+        Ok(written)
+    }
+}

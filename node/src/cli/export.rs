@@ -1,0 +1,102 @@
+//! `posthouse export`: a mailbox or a domain as files.
+
+use std::{
+    os::unix::fs::DirBuilderExt,
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, Result, bail};
+use clap::{Args, Subcommand};
+use posthouse_migration::out::Unpacker;
+
+use super::Session;
+
+/// How often it says how far it is.
+const TELL: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Subcommand)]
+pub(super) enum ExportCommand {
+    /// Write mail, calendars and contacts of one mailbox into a new folder.
+    #[command(
+        after_help = "Example:\n  posthouse export mailbox anna@example.test /srv/anna --format maildir"
+    )]
+    Mailbox {
+        /// A user's name or address, or the id of any mailbox: that of a room, or a kept one.
+        name: String,
+        #[command(flatten)]
+        to: Target,
+    },
+    /// Write all mailboxes of a domain into a new folder.
+    Domain {
+        /// Its name.
+        name: String,
+        #[command(flatten)]
+        to: Target,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Target {
+    /// The folder. It has this name only when everything is in it.
+    folder: PathBuf,
+    /// How mail is written.
+    #[arg(long, default_value = "mbox", value_parser = ["mbox", "maildir"])]
+    format: String,
+}
+
+pub(super) async fn export(session: &Session, command: ExportCommand) -> Result<()> {
+    let (path, Target { folder, format }) = match command {
+        ExportCommand::Mailbox { name, to } if name.parse::<uuid::Uuid>().is_ok() => {
+            (format!("mailboxes/{name}"), to)
+        }
+        ExportCommand::Mailbox { name, to } => {
+            (format!("mailboxes/{}", session.id("users", &name).await?), to)
+        }
+        ExportCommand::Domain { name, to } => {
+            (format!("domains/{}", session.id("domains", &name).await?), to)
+        }
+    };
+    let Some(name) = folder.file_name().filter(|_| folder.symlink_metadata().is_err()) else {
+        bail!("{} is there already: name a new folder", folder.display());
+    };
+    let part = folder.with_file_name(format!("{}.unfinished", name.display()));
+    let made = std::fs::DirBuilder::new().mode(0o700).create(&part);
+    made.with_context(|| {
+        format!("{} cannot be made; if an earlier export has left it, remove it", part.display())
+    })?;
+    let (mut unpacker, mut bytes, mut told) = (Unpacker::new(&part), 0, Instant::now());
+    let path = format!("{path}/export?format={format}&packing=pieces");
+    let taken = session.client.download(&path, |piece| {
+        bytes += piece.len();
+        if told.elapsed() > TELL {
+            eprintln!("{} MB", bytes >> 20);
+            told = Instant::now();
+        }
+        unpacker.feed(piece)
+    });
+    let written = match taken.await.and_then(|()| Ok(unpacker.finish()?)) {
+        Ok(written) => written,
+        Err(error) => {
+            // it was made just now, and a full disk should not stay so
+            let _ = std::fs::remove_dir_all(&part);
+            return Err(error.context("nothing was exported"));
+        }
+    };
+    std::fs::rename(&part, &folder)
+        .with_context(|| format!("the export stays in {}", part.display()))?;
+    let text = format!(
+        "Written into {}: {} messages, and {} events, tasks, notes and contacts.",
+        folder.display(),
+        written.messages,
+        written.objects
+    );
+    session.done(&text, &serde_json::to_value(written)?)?;
+    if written.missing > 0 {
+        bail!(
+            "{} are damaged here and missing: see \"Not exported.txt\" in the folders",
+            written.missing
+        );
+    }
+    Ok(())
+}

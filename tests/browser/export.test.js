@@ -1,0 +1,57 @@
+// Users and lists come from the export of another server; mailboxes and domains are saved as files.
+//
+// POSTHOUSE_URL, POSTHOUSE_PASSWORD   a node with the user admin
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { after, before, test } from "node:test";
+
+import { DESK, finish, launch, need, open, shot, signOn } from "./browser.js";
+
+const URL = need("POSTHOUSE_URL");
+const ZIMBRA = `# name anna@example.test
+zimbraAccountStatus: active
+
+# distributionList all@example.test memberCount=1
+zimbraMailForwardingAddress: anna@example.test
+`;
+
+let browser;
+before(async () => { browser = await launch(); });
+after(async () => { await browser?.close(); });
+
+/** Follows a link by the keyboard; the file has this name, and a file of that name in it. */
+async function saves(page, link, name, inner) {
+  const saving = page.waitForEvent("download");
+  await page.getByRole("link", { name: link }).press("Enter");
+  const download = await saving;
+  assert.equal(download.suggestedFilename(), name);
+  assert.ok(readFileSync(await download.path()).includes(inner), inner);
+}
+
+test("lists come in, and mailboxes go out", async () => {
+  const tab = await open(browser, URL, DESK);
+  const { page } = tab;
+  await signOn(page, URL, "admin", need("POSTHOUSE_PASSWORD"));
+  await page.goto(`${URL}/import`);
+  await page.locator('input[type="file"]').setInputFiles({ name: "zimbra", mimeType: "text/plain", buffer: Buffer.from(ZIMBRA) });
+  await page.getByText("Passwords that the old server has scrambled").waitFor();
+  await page.getByRole("switch", { name: /Generate passwords/ }).press("Space");
+  await shot(page, "import-lists");
+  await page.getByRole("button", { name: "Make 1 user, 1 group" }).click();
+  await page.getByText("1 user, 1 group were made").waitFor();
+
+  await page.goto(`${URL}/users`);
+  await page.getByRole("button", { name: "anna", exact: true }).click();
+  await page.getByRole("tab", { name: "Sharing" }).click();
+  await saves(page, "Export as Maildir", "anna@example.test.zip", "anna@example.test/Maildir/cur/");
+
+  await page.goto(`${URL}/domains`);
+  await page.getByRole("button", { name: "example.test", exact: true }).click();
+  await saves(page, "Export as mbox", "example.test.zip", "anna@example.test/Mail/INBOX.mbox");
+  await shot(page, "export-domain");
+
+  await page.goto(`${URL}/account`);
+  await saves(page, "Export as mbox", "admin@example.test.zip", "admin@example.test/Mail/INBOX.mbox");
+  await shot(page, "export-own");
+  await finish(tab);
+});
