@@ -97,8 +97,23 @@ fn download(node: &TestNode, (name, password): &(String, String), path: &str) ->
     let curl = |path: &str, more: &[&str]| -> Result<String> {
         let mut curl = Command::new("curl");
         curl.current_dir(node.scratch()).arg("--cacert").arg(node.ca());
-        curl.args(["-sS", "--noproxy", "*", "-b", "jar", "-c", "jar", "-o", "taken", "-w", "%{http_code}"]);
-        let done = curl.args(more).arg(format!("https://{}/api/v1/{path}", node.port("admin"))).output()?;
+        curl.args([
+            "-sS",
+            "--noproxy",
+            "*",
+            "-b",
+            "jar",
+            "-c",
+            "jar",
+            "-o",
+            "taken",
+            "-w",
+            "%{http_code}",
+        ]);
+        let done = curl
+            .args(more)
+            .arg(format!("https://{}/api/v1/{path}", node.port("admin")))
+            .output()?;
         ensure!(done.status.success(), "{done:?}");
         Ok(String::from_utf8(done.stdout)?)
     };
@@ -112,18 +127,35 @@ fn files_come_in_once_go_out_again_and_only_to_who_may_read_them() -> Result<()>
     let node = TestNode::start()?;
     node.json(["domain", "add", "branch.test"])?;
     let user = |name: &str, domain: &str, rights: &str| -> Result<(String, String)> {
-        let made = node.json(["user", "add", name, "--domain", domain, "--rights", rights, "--generate-password"])?;
+        let made = node.json([
+            "user",
+            "add",
+            name,
+            "--domain",
+            domain,
+            "--rights",
+            rights,
+            "--generate-password",
+        ])?;
         Ok((format!("{name}@{domain}"), made["password"].as_str().unwrap().to_owned()))
     };
-    let (anna, clerk) = (user("anna", "example.test", "none")?, user("clerk", "example.test", "own_domain")?);
+    let (anna, clerk) =
+        (user("anna", "example.test", "none")?, user("clerk", "example.test", "own_domain")?);
     user("ben", "branch.test", "none")?;
     let (old, out) = (node.scratch().join("old"), node.scratch().join("out"));
-    let message = |n: u8| format!("From a@y.test Mon Nov  2 10:00:0{n} 2026\nStatus: RO\nSubject: {n}\n\n>From me\n\n");
+    let message = |n: u8| {
+        format!(
+            "From a@y.test Mon Nov  2 10:00:0{n} 2026\nStatus: RO\nSubject: {n}\n\n>From me\n\n"
+        )
+    };
     put(&old.join("anna/Work.mbox"), &message(1));
     put(&old.join("anna/Maildir/cur/1700000000.a:2,F"), "Subject: 0\n\nx\n");
     put(&old.join("anna/Broken.mbox"), "no mail");
     put(&old.join("anna.vcf"), "BEGIN:VCARD\nVERSION:2.1\nN:Berg;Carl\nTEL;CELL:1\nEND:VCARD\n");
-    put(&old.join("anna.ics"), "BEGIN:VCALENDAR\nVERSION:2.0\nBEGIN:VEVENT\nUID:1\nDTSTART:20260601T120000Z\nEND:VEVENT\nEND:VCALENDAR\n");
+    put(
+        &old.join("anna.ics"),
+        "BEGIN:VCALENDAR\nVERSION:2.0\nBEGIN:VEVENT\nUID:1\nDTSTART:20260601T120000Z\nEND:VEVENT\nEND:VCALENDAR\n",
+    );
     node.json(["migration", "add", "old", "--files", old.to_str().unwrap()])?;
     node.json(["migration", "people", "old", "--found"])?;
     // it fails for what is broken, and brings the rest
@@ -140,12 +172,16 @@ fn files_come_in_once_go_out_again_and_only_to_who_may_read_them() -> Result<()>
     ensure!(work.contains("Mon Nov  2 10:00:01 2026\nStatus: RO\nX-Status: \nX-Keywords: \nSubject: 1\n\n>From me\n"), "{work}");
     ensure!(!out.join("ben@branch.test").exists() && !node.command(export)?.status.success());
 
-    let id = |kind: &str, name: &str| Ok::<_, anyhow::Error>(node.json([kind, "show", name])?["id"].as_str().unwrap().to_owned());
+    let id = |kind: &str, name: &str| {
+        let all = node.json([kind, "list"])?;
+        let mut all = all.get("items").unwrap_or(&all).as_array().unwrap().iter();
+        anyhow::Ok(all.find(|one| one["name"] == name).unwrap()["id"].as_str().unwrap().to_owned())
+    };
     let of = |name: &str| id("user", name).map(|id| format!("mailboxes/{id}/export"));
     let annas = of("anna")?;
     for (who, path, status) in [
         (&anna, annas.clone(), "403"),
-        (&clerk, of("ben@branch.test")?, "404"),
+        (&clerk, of("ben")?, "404"),
         (&clerk, of("admin")?, "403"),
         (&clerk, format!("domains/{}/export", id("domain", "example.test")?), "403"),
         (&clerk, format!("domains/{}/export", id("domain", "branch.test")?), "404"),
@@ -155,16 +191,23 @@ fn files_come_in_once_go_out_again_and_only_to_who_may_read_them() -> Result<()>
         ensure!(download(&node, who, &path)? == status, "{} {path}", who.0);
     }
     let check = "import zipfile; z = zipfile.ZipFile('taken'); print(z.testzip(), *z.namelist())";
-    let listed = Command::new("python3").current_dir(node.scratch()).args(["-c", check]).output()?;
+    let listed =
+        Command::new("python3").current_dir(node.scratch()).args(["-c", check]).output()?;
     let names = String::from_utf8_lossy(&listed.stdout);
-    ensure!(names.starts_with("None ") && names.contains("Maildir/cur/1700000000.") && names.contains(":2,F"), "{listed:?}");
-    let audit = node.json(["audit", "--search", "exported"])?.to_string();
+    ensure!(
+        names.starts_with("None ")
+            && names.contains("Maildir/cur/1700000000.")
+            && names.contains(":2,F"),
+        "{listed:?}"
+    );
+    let audit = node.json(["audit", "exported"])?.to_string();
     ensure!(audit.matches("exported the mailbox anna@example.test").count() == 2, "{audit}");
     ensure!(audit.contains("exported all mailboxes of example.test"), "{audit}");
 
-    node.json(["user", "remove", "anna", "--keep-mailbox"])?;
+    node.json(["user", "remove", "anna"])?;
     let kept = node.scratch().join("kept");
-    let written = node.json(["export", "mailbox", annas.split('/').nth(1).unwrap(), kept.to_str().unwrap()])?;
+    let written =
+        node.json(["export", "mailbox", annas.split('/').nth(1).unwrap(), kept.to_str().unwrap()])?;
     ensure!(written["messages"] == 3, "{written}");
     Ok(())
 }
