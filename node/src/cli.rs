@@ -15,6 +15,7 @@ macro_rules! say {
 
 mod accounts;
 mod appearance;
+mod archive;
 mod auth;
 mod backup;
 mod bin;
@@ -225,6 +226,9 @@ enum Command {
     /// Stores of the cluster, and moves of mailboxes between them.
     #[command(subcommand)]
     Store(stores::StoreCommand),
+    /// The archive: rules, holds, search, export, and whether it is unchanged.
+    #[command(subcommand)]
+    Archive(archive::ArchiveCommand),
     /// Who changed what.
     Audit {
         /// Only lines in which this stands, or that are by this address.
@@ -281,6 +285,7 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
         }
         Command::Setup(setup) => return setup::setup(&data, setup).await,
         Command::Join(join) => return crate::join::command(&data, join, json).await,
+        Command::Archive(command) => return archive::archive(&data, command, json).await,
         Command::Ports(ports) => return ports::command(&data, &ports),
         Command::Backup(command) => return backup::backup(&data, command, json).await,
         Command::Status => {
@@ -352,6 +357,7 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
         Command::Run(_)
         | Command::Setup(_)
         | Command::Join(_)
+        | Command::Archive(_)
         | Command::Ports(_)
         | Command::Backup(_)
         | Command::Openapi

@@ -20,6 +20,7 @@ const BYTES: usize = 64 << 20;
 
 /// What a part of a check has found.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[schema(as = ArchiveCheck)]
 pub struct Verified {
     /// Messages that were read and are unchanged.
     pub messages: u32,

@@ -36,6 +36,8 @@ pub enum Need {
     Read,
     /// To change everything: full administrators.
     Full,
+    /// To search the archive: users who were given that by name, whatever else they may do.
+    SearchArchive,
 }
 
 impl Need {
@@ -47,6 +49,7 @@ impl Need {
             Self::ChangeAccounts => matches!(rights, Rights::OwnDomain | Rights::Full),
             Self::Read => rights >= Rights::ReadOnly,
             Self::Full => rights == Rights::Full,
+            Self::SearchArchive => false,
         }
     }
 }
@@ -225,7 +228,12 @@ async fn admit(context: &Context, request: &Parts) -> Result<Option<Caller>, Pro
         return Ok(caller);
     }
     let caller = caller.ok_or_else(Problem::not_signed_on)?;
-    caller.check(need)?;
+    match (need, &caller.account) {
+        (Need::SearchArchive, Some(_)) => drop(api::searcher(context, &caller, None)?),
+        // the command line names a user, whom the operation looks at
+        (Need::SearchArchive, None) => {}
+        _ => caller.check(need)?,
+    }
     if caller.reads_only && !request.method.is_safe() {
         return Err(Problem::forbidden("an application password changes nothing here")
             .remedy("Use the password of the account."));

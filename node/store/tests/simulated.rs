@@ -7,6 +7,7 @@
 //! What must hold: a message that was acknowledged is there once, with its text; a uid stays that of one message for ever;
 //! an event is there exactly if its invitation went out, once, and no cancellation did;
 //! what was removed is in the bin or has come back, once, and has one line in the trail;
+//! the archive has each message that is in a mailbox or went out, once, and no other, in a chain without a break;
 //! an email keeps its id and its thread, and stays where it was filed;
 //! settings are linearizable, so that they never go back; and when the faults end, all replicas have the same.
 #![allow(clippy::unwrap_used, reason = "tests")]
@@ -19,6 +20,8 @@ use rand_chacha::ChaCha12Rng;
 
 #[path = "simulated/bin.rs"]
 mod bin;
+#[path = "simulated/archive.rs"]
+mod archive;
 #[path = "simulated/clients.rs"]
 mod clients;
 #[path = "simulated/cluster.rs"]

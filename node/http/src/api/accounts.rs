@@ -257,7 +257,7 @@ pub(crate) fn may_join(context: &Context, caller: &Caller, group: &Account) -> R
 }
 
 /// What an account gives to whoever controls it. Who can choose the members of a group gets all that the groups above it
-/// give. Who may act as others opens the mailboxes of all domains.
+/// give. Who may act as others opens the mailboxes of all domains, and who may search the archive their mail.
 pub(super) fn effective_rights(context: &Context, account: &Account) -> Rights {
     let (above, rights) = match account.kind {
         Kind::Group(_) => groups_above(context, account.id),
@@ -268,7 +268,8 @@ pub(super) fn effective_rights(context: &Context, account: &Account) -> Rights {
         _ => return Rights::None,
     };
     let acts = context.auth.proxies().iter().any(|(granted, _)| above.contains(granted));
-    if acts { Rights::Full } else { rights }
+    let searches = posthouse_archive::Right::of(&context.directory, account.id).is_some();
+    if acts || searches { Rights::Full } else { rights }
 }
 
 /// An account and the groups that it is in, nested and disabled ones too, and what these groups give.

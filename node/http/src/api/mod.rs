@@ -4,6 +4,7 @@ mod above;
 mod accounts;
 mod aliases;
 mod appearance;
+mod archive;
 mod audit;
 mod backup_plans;
 mod backups;
@@ -70,6 +71,7 @@ use utoipa::OpenApi;
 
 use crate::{Context, Need, access};
 
+pub(crate) use archive::searcher;
 pub(crate) use cluster::check_writable;
 pub use failures::{FailureList, FailureView};
 #[doc(hidden)]
@@ -200,6 +202,20 @@ operations! {
     POST   "/messages/{id}/wrong"      Full           messages::correct_message;
     GET    "/logs"                     Read           messages::list_log;
     GET    "/reports"                  Read           messages::mail_reports;
+    GET    "/archive/rules"            Read           archive::get_archive_rules;
+    PUT    "/archive/rules"            Full           archive::put_archive_rules;
+    GET    "/archive/holds"            Read           archive::list_holds;
+    POST   "/archive/holds"            Full           archive::place_hold;
+    DELETE "/archive/holds/{id}"       Full           archive::lift_hold;
+    GET    "/archive/searchers"        Read           archive::list_searchers;
+    POST   "/archive/searchers"        Full           archive::grant_search;
+    DELETE "/archive/searchers/{id}"   Full           archive::revoke_search;
+    GET    "/archive/volumes"          Read           archive::list_volumes;
+    GET    "/archive/volumes/{id}/check" Read         archive::check_volume;
+    GET    "/archive/messages"         SearchArchive  archive::search_archive;
+    GET    "/archive/messages/{id}"    SearchArchive  archive::open_archived;
+    GET    "/archive/messages/{id}/file" SearchArchive archive::take_archived;
+    GET    "/archive/export"           SearchArchive  archive::export_archive;
     GET    "/networks"                 Read           networks::list_networks;
     PUT    "/networks/{name}"          Full           networks::put_networks;
     DELETE "/networks/{name}"          Full           networks::remove_networks;

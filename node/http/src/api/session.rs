@@ -69,6 +69,8 @@ pub(crate) struct WhoAmI {
     idle_seconds: Option<u64>,
     /// Whether others use this computer: nothing is kept in its browser.
     public: bool,
+    /// Whether the archive may be searched.
+    searches_archive: bool,
 }
 
 pub(super) fn view(context: &Context, caller: &Caller) -> WhoAmI {
@@ -89,6 +91,8 @@ pub(super) fn view(context: &Context, caller: &Caller) -> WhoAmI {
         host: context.host.clone(),
         idle_seconds: terms.and_then(|terms| terms.idle).map(|idle| idle.as_secs()),
         public: caller.computer == Computer::Public,
+        searches_archive: account
+            .is_some_and(|one| posthouse_archive::Right::of(&context.directory, one.id).is_some()),
     }
 }
 

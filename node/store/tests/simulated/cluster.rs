@@ -72,6 +72,14 @@ impl Locate for Places {
     fn keeping(&self, _: MailboxId) -> posthouse_store::Keep {
         posthouse_store::Keep { days: 30, held: false }
     }
+
+    fn archives(&self) -> bool {
+        true
+    }
+
+    fn entry(&self, arriving: &posthouse_store::Arriving<'_>) -> Option<posthouse_store::Entry> {
+        Some(super::archive::entry(arriving))
+    }
 }
 
 /// What runs on a node.
@@ -298,8 +306,10 @@ impl Cluster {
                     let mail = mail.zip(sorted).map(|(mail, sorted)| Seen { sorted, ..mail });
                     let meetings = meetings::look(&running.stores).await;
                     let all = mail.zip(meetings).zip(super::emails::look(&running.stores).await);
+                    let archived = super::archive::judge(&running.stores).await;
                     all.map(|((mail, meetings), emails)| (mail, meetings, emails))
                         .ok_or("it does not answer".to_owned())
+                        .and_then(|all| archived.map(|()| all))
                 }
                 other => Err(format!("bodies: {other:?}")),
             };

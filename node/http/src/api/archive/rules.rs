@@ -1,0 +1,131 @@
+//! Which mail is archived, and for how long.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use axum::{Json, extract::State};
+use posthouse_archive::{Retention, Rules, Scope};
+use posthouse_directory::DomainId;
+use posthouse_store::Direction;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+use super::{accounts, address, keep};
+use crate::{Caller, Context, Input, Problem};
+
+/// Most rules of each kind: each message that comes is held against them.
+const MOST: usize = 500;
+const LONGEST: u32 = 36_500;
+
+/// What is archived, and for how long.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ArchiveRules {
+    /// What is archived; without any, nothing is.
+    scopes: Vec<ArchiveScope>,
+    /// The longest one that fits counts. Mail that none fits stays for ever.
+    retention: Vec<ArchiveRetention>,
+}
+
+/// What is archived of a domain.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ArchiveScope {
+    /// Its name; none: all that have no scope of their own.
+    domain: Option<String>,
+    /// Of `in`, `out`, `internal` and `relayed`.
+    #[schema(value_type = Vec<String>)]
+    directions: BTreeSet<Direction>,
+}
+
+/// How long some mail stays. What is left out does not matter.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ArchiveRetention {
+    /// Mail of this domain.
+    domain: Option<String>,
+    /// Mail from or to this address.
+    address: Option<String>,
+    /// `in`, `out`, `internal` or `relayed`.
+    #[schema(value_type = Option<String>)]
+    direction: Option<Direction>,
+    /// 1 to 36,500; none: for ever.
+    days: Option<u32>,
+}
+
+/// Of a domain that was removed, the id: its mail is still there.
+pub(super) fn domain_name(context: &Context, id: Uuid) -> String {
+    let name = accounts::domain_name(context, DomainId(id));
+    if name.is_empty() { id.to_string() } else { name }
+}
+
+pub(super) fn domain_id(context: &Context, field: &str, name: &str) -> Result<Uuid, Problem> {
+    let id = context.directory.domain_named(name).map(|domain| domain.id.0);
+    id.or_else(|| name.parse().ok())
+        .ok_or_else(|| Problem::invalid(field, "there is no such domain here"))
+}
+
+fn view(context: &Context, rules: Rules) -> ArchiveRules {
+    let name = |domain: Option<Uuid>| domain.map(|id| domain_name(context, id));
+    let scope = |Scope { domain, directions }| ArchiveScope {
+        domain: name(domain),
+        directions: directions.into_iter().collect(),
+    };
+    let retention = |Retention { domain, address, direction, days }| ArchiveRetention {
+        domain: name(domain),
+        address,
+        direction,
+        days,
+    };
+    ArchiveRules {
+        scopes: rules.scopes.into_iter().map(scope).collect(),
+        retention: rules.retention.into_iter().map(retention).collect(),
+    }
+}
+
+impl ArchiveRules {
+    fn checked(self, context: &Context) -> Result<Rules, Problem> {
+        if self.scopes.len().max(self.retention.len()) > MOST {
+            return Err(Problem::invalid("retention", format!("there are at most {MOST} rules")));
+        }
+        let id =
+            |name: Option<String>| name.map(|name| domain_id(context, "domain", &name)).transpose();
+        let mut rules = Rules::default();
+        for ArchiveScope { domain, directions } in self.scopes {
+            let domain = id(domain)?;
+            if rules.scopes.iter().any(|known| known.domain == domain) {
+                return Err(Problem::invalid("domain", "there is a rule for this domain already"));
+            }
+            rules.scopes.push(Scope { domain, directions: directions.into_iter().collect() });
+        }
+        for ArchiveRetention { domain, address: whose, direction, days } in self.retention {
+            if days.is_some_and(|days| !(1..=LONGEST).contains(&days)) {
+                return Err(Problem::invalid("days", format!("write 1 to {LONGEST} days")));
+            }
+            let address = whose.as_deref().map(address).transpose()?;
+            rules.retention.push(Retention { domain: id(domain)?, address, direction, days });
+        }
+        Ok(rules)
+    }
+}
+
+/// What is archived, and for how long.
+#[utoipa::path(get, path = "/archive/rules", tag = "archive", responses((status = 200, body = ArchiveRules)))]
+pub(crate) async fn get_archive_rules(State(context): State<Arc<Context>>) -> Json<ArchiveRules> {
+    Json(view(&context, Rules::of(&context.directory)))
+}
+
+/// Replaces all rules. Retention holds for mail that is there already, too.
+#[utoipa::path(put, path = "/archive/rules", tag = "archive", request_body = ArchiveRules,
+    responses((status = 200, body = ArchiveRules)))]
+pub(crate) async fn put_archive_rules(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    Input(input): Input<ArchiveRules>,
+) -> Result<Json<ArchiveRules>, Problem> {
+    let rules = input.checked(&context)?;
+    let (change, shown) = (rules.set(), view(&context, rules));
+    let text = format!("the rules of the archive are {}", serde_json::json!(shown));
+    keep(&context, caller, change, text).await?;
+    Ok(Json(shown))
+}

@@ -1,0 +1,289 @@
+//! `posthouse archive`: what is archived and for how long, holds, and who may search.
+
+mod search;
+mod verify;
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, bail};
+use clap::{Args, Subcommand};
+use posthouse_local::client::Client;
+use serde_json::{Value, json};
+use time::{Date, macros::format_description};
+
+use super::{Session, output::Column, utc};
+
+const DIRECTIONS: [&str; 4] = ["in", "out", "internal", "relayed"];
+const DAY: u64 = 24 * 3600 * 1000;
+
+const SCOPES: &[Column] = &[("DOMAIN", "domain"), ("ARCHIVED", "directions")];
+const RETENTION: &[Column] =
+    &[("DOMAIN", "domain"), ("ADDRESS", "address"), ("DIRECTION", "direction"), ("DAYS", "days")];
+const VOLUMES: &[Column] = &[
+    ("VOLUME", "id"),
+    ("MONTH", "month"),
+    ("STORE", "store"),
+    ("MESSAGES", "messages"),
+    ("ERASED", "erased"),
+    ("SEALED AT", "seal.number"),
+    ("PROBLEM", "problem"),
+];
+const HOLDS: &[Column] = &[
+    ("ID", "id"),
+    ("ADDRESS", "address"),
+    ("MAILBOX", "mailbox"),
+    ("SINCE", "since"),
+    ("BEFORE", "before"),
+    ("REASON", "reason"),
+    ("BY", "by"),
+    ("PLACED", "at"),
+];
+const SEARCHERS: &[Column] = &[("USER", "user"), ("DOMAINS", "domains")];
+
+/// What can be done with the archive.
+#[derive(Debug, Subcommand)]
+#[command(after_help = "\
+Examples:
+  posthouse archive on
+  posthouse archive keep 3650
+  posthouse archive hold anna@example.test --since 2026-01-01 --reason 'case 17'
+  posthouse archive grant legal
+  posthouse archive search --by legal --person anna@ --words 'offer pump'
+  posthouse archive export case-17.zip --by legal --person anna@
+  posthouse archive verify")]
+pub(super) enum ArchiveCommand {
+    /// Show what is archived, and for how long.
+    Rules,
+    /// Archive mail from now on.
+    On {
+        /// Only of these directions.
+        #[arg(value_parser = DIRECTIONS)]
+        directions: Vec<String>,
+        /// For this domain; left out: for all that have no rule of their own.
+        #[arg(long)]
+        domain: Option<String>,
+    },
+    /// Archive no more mail. What is there stays.
+    Off {
+        /// For this domain; left out: for all, whatever rules they have.
+        #[arg(long)]
+        domain: Option<String>,
+    },
+    /// Say how long mail stays, also what is there already. The longest rule that fits counts; without one it stays for ever.
+    Keep {
+        /// A number of days, `forever`, or `none` to take the rule away.
+        days: String,
+        /// Mail of this domain.
+        #[arg(long)]
+        domain: Option<String>,
+        /// Mail from or to this address.
+        #[arg(long)]
+        address: Option<String>,
+        /// Mail of this direction.
+        #[arg(long, value_parser = DIRECTIONS)]
+        direction: Option<String>,
+    },
+    /// Show the holds.
+    Holds,
+    /// Have nothing erased of somebody's mail, in the archive and in the mailbox.
+    Hold {
+        /// An address here or outside, or `*` for everybody.
+        address: String,
+        /// Why.
+        #[arg(long)]
+        reason: String,
+        #[command(flatten)]
+        days: Days,
+    },
+    /// Lift a hold.
+    Lift {
+        /// As `posthouse archive holds` shows it.
+        id: uuid::Uuid,
+    },
+    /// Show who may search.
+    Searchers,
+    /// Let a user search, read and export. Administrators need this too.
+    Grant {
+        /// Name or address.
+        user: String,
+        /// Only mail of this domain; may be repeated.
+        #[arg(long = "domain")]
+        domains: Vec<String>,
+    },
+    /// Take that right back.
+    Revoke {
+        /// Name or address.
+        user: String,
+    },
+    #[command(flatten)]
+    Search(search::SearchCommand),
+    /// Show the volumes; with --json, their seals, for keeping elsewhere.
+    Volumes,
+    /// Check that nothing was changed or removed: in the archive, or in an export.
+    Verify {
+        /// An export. Its fingerprint is looked up in the audit log, if a node runs here.
+        export: Option<PathBuf>,
+        /// What `posthouse archive volumes --json` printed earlier: those seals must still hold.
+        #[arg(long, conflicts_with = "export")]
+        against: Option<PathBuf>,
+    },
+}
+
+/// Days in UTC.
+#[derive(Debug, Args)]
+pub(super) struct Days {
+    /// From this day on, such as 2026-01-31 (UTC).
+    #[arg(long, value_parser = midnight)]
+    since: Option<u64>,
+    /// Up to and with this day.
+    #[arg(long, value_parser = midnight)]
+    until: Option<u64>,
+}
+
+impl Days {
+    fn before(&self) -> Option<u64> {
+        self.until.map(|until| until + DAY)
+    }
+}
+
+fn midnight(text: &str) -> Result<u64, String> {
+    let day = Date::parse(text, format_description!("[year]-[month]-[day]")).ok();
+    let seconds =
+        day.and_then(|day| u64::try_from(day.midnight().assume_utc().unix_timestamp()).ok());
+    seconds.map(|seconds| seconds * 1000).ok_or_else(|| "write a day such as 2026-01-31".to_owned())
+}
+
+/// For people: times in words, and `all` where nothing is said.
+fn readable(session: &Session, mut list: Value, times: &[&str], open: &[(&str, &str)]) -> Value {
+    for row in list.as_array_mut().into_iter().flatten().filter(|_| !session.json) {
+        for key in times {
+            row[*key] = json!(row[*key].as_u64().map(utc));
+        }
+        for (key, word) in open {
+            if row[*key].is_null() || row[*key] == json!([]) {
+                row[*key] = json!(word);
+            }
+        }
+    }
+    list
+}
+
+fn show_rules(session: &Session, rules: &Value) -> Result<()> {
+    if session.json {
+        return session.print_object(rules);
+    }
+    let open = [("domain", "all"), ("directions", "nothing")];
+    match rules["scopes"] == json!([]) {
+        true => say!("Nothing is archived."),
+        false => {
+            session.print_list(&readable(session, rules["scopes"].clone(), &[], &open), SCOPES)?
+        }
+    }
+    if rules["retention"] == json!([]) {
+        say!("\nWhat is in the archive stays for ever.");
+        return Ok(());
+    }
+    say!("");
+    let open = [("domain", "all"), ("address", "all"), ("direction", "all"), ("days", "for ever")];
+    session.print_list(&readable(session, rules["retention"].clone(), &[], &open), RETENTION)
+}
+
+/// Takes the rules of a kind away that have these fields, and adds one.
+async fn replace(
+    session: &Session,
+    kind: &str,
+    same: Value,
+    more: Option<(&str, Value)>,
+) -> Result<()> {
+    let mut rules = session.get("archive/rules").await?;
+    let list = rules[kind].as_array_mut().context("the node's answer makes no sense")?;
+    list.retain(|rule| {
+        same.as_object().into_iter().flatten().any(|(key, value)| rule[key] != *value)
+    });
+    if let Some((key, value)) = more {
+        let mut rule = same;
+        rule[key] = value;
+        list.push(rule);
+    }
+    show_rules(session, &session.put("archive/rules", &rules).await?)
+}
+
+pub(super) async fn archive(data: &Path, command: ArchiveCommand, json: bool) -> Result<()> {
+    if let ArchiveCommand::Verify { export: Some(file), .. } = &command {
+        return verify::export(data, file, json).await;
+    }
+    let session = &Session { client: Client::of(data)?, json };
+    let lower = |text: Option<String>| text.map(|text| text.to_lowercase());
+    match command {
+        ArchiveCommand::Rules => show_rules(session, &session.get("archive/rules").await?),
+        ArchiveCommand::On { directions, domain } => {
+            let directions =
+                if directions.is_empty() { json!(DIRECTIONS) } else { json!(directions) };
+            replace(
+                session,
+                "scopes",
+                json!({ "domain": lower(domain) }),
+                Some(("directions", directions)),
+            )
+            .await
+        }
+        ArchiveCommand::Off { domain: None } => replace(session, "scopes", json!({}), None).await,
+        ArchiveCommand::Off { domain } => {
+            replace(
+                session,
+                "scopes",
+                json!({ "domain": lower(domain) }),
+                Some(("directions", json!([]))),
+            )
+            .await
+        }
+        ArchiveCommand::Keep { days, domain, address, direction } => {
+            let days = match (days.as_str(), days.parse::<u32>()) {
+                ("none", _) => None,
+                ("forever", _) => Some(Value::Null),
+                (_, Ok(days)) => Some(json!(days)),
+                _ => bail!("write a number of days, forever or none"),
+            };
+            let same = json!({ "domain": lower(domain), "address": lower(address), "direction": direction });
+            replace(session, "retention", same, days.map(|days| ("days", days))).await
+        }
+        ArchiveCommand::Holds => {
+            let (all, times) = (session.get("archive/holds").await?, ["since", "before", "at"]);
+            session.print_list(&readable(session, all, &times, &[("address", "everybody")]), HOLDS)
+        }
+        ArchiveCommand::Hold { address, reason, days } => {
+            let hold = json!({ "address": address, "reason": reason, "since": days.since, "before": days.before() });
+            let hold = session.post("archive/holds", &hold).await?;
+            let text = match hold["mailbox"] == true {
+                true => "The hold is placed, on the archive and on the mailbox.",
+                false => "The hold is placed on the archive. No mailbox here has this address.",
+            };
+            session.done(text, &hold)
+        }
+        ArchiveCommand::Lift { id } => session
+            .done("The hold is lifted.", &session.delete(&format!("archive/holds/{id}")).await?),
+        ArchiveCommand::Searchers => {
+            let all = session.get("archive/searchers").await?;
+            session.print_list(&readable(session, all, &[], &[("domains", "all")]), SEARCHERS)
+        }
+        ArchiveCommand::Grant { user, domains } => {
+            let made = session
+                .post("archive/searchers", &json!({ "user": user, "domains": domains }))
+                .await?;
+            session.done(&format!("{user} may search the archive."), &made)
+        }
+        ArchiveCommand::Revoke { user } => {
+            let found = session.find("users", &user).await?;
+            let id = found["id"].as_str().context("the node's answer makes no sense")?;
+            let gone = session.delete(&format!("archive/searchers/{id}")).await?;
+            session.done(&format!("{user} may search the archive no more."), &gone)
+        }
+        ArchiveCommand::Search(command) => search::run(session, command).await,
+        ArchiveCommand::Volumes => {
+            session.print_list(&session.get("archive/volumes").await?, VOLUMES)
+        }
+        ArchiveCommand::Verify { against, .. } => {
+            verify::volumes(session, against.as_deref()).await
+        }
+    }
+}
