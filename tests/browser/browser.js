@@ -126,6 +126,7 @@ export async function signOn(page, url, name, password) {
 const AREAS = {
   "People": ["Users", "Groups", "Aliases", "Contacts", "Rooms and equipment", "Shared mailboxes", "Public folders", "Address book"],
   "Mail": ["Domains", "DNS records", "Where is my message?", "Check an address", "Queue", "Junk and viruses", "Sending", "Limits", "Figures"],
+  "Archive": ["Rules and holds", "Volumes"],
   "Webmail": ["Appearance", "Sessions and pictures"],
   "Sign-on": ["Directories", "Membership", "Kerberos", "Passwords", "Client certificates", "Service accounts", "Access rules", "Failed sign-ons"],
   "System": ["Cluster", "Updates", "Backup", "Certificate", "Networks and times", "Log", "Audit log", "All settings"],

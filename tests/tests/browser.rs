@@ -64,6 +64,16 @@ fn mail_from_and_to_the_internet_is_handled_in_the_browser() -> Result<()> {
 }
 
 #[test]
+fn the_archive_is_set_up_and_searched_in_the_browser() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut command = scenarios("archive.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    command.env("POSTHOUSE_SMTP", node.port("smtp").to_string());
+    run(&mut command, "the archive")
+}
+
+#[test]
 fn a_user_looks_after_the_own_account_in_the_browser() -> Result<()> {
     install()?;
     let node = TestNode::start()?;

@@ -37,7 +37,7 @@ pub struct Question {
     pub person: String,
     /// In the subject.
     pub subject: String,
-    /// Each of them anywhere in the message.
+    /// Each of them in the text or the subject.
     pub words: String,
     /// Only of this direction.
     pub direction: Option<Direction>,
@@ -97,7 +97,7 @@ impl Question {
 /// The search in one volume, from the newest record down.
 pub(crate) struct Finder<'a> {
     rows: Rows<'a>,
-    words: Vec<Query>,
+    words: Vec<String>,
     /// Records up to this one are not in [`Self::rows`] yet.
     unread: Uid,
 }
@@ -109,7 +109,7 @@ impl<'a> Finder<'a> {
         (question, sought): (&Question, &'a Sought),
     ) -> Self {
         let (numbers, sought) = (UidSet::default(), Some(sought));
-        let words = question.words.split_whitespace().map(|word| Query::Text(word.to_owned()));
+        let words = question.words.split_whitespace().map(str::to_owned);
         let rows = Rows { archive, volume, numbers, ascending: false, sought };
         Self { rows, words: words.collect(), unread: last.min(volume.last) }
     }
@@ -124,12 +124,27 @@ impl<'a> Finder<'a> {
         self.rows.next(limit as u32).await
     }
 
-    async fn with_words(&self, numbers: UidSet) -> Result<UidSet> {
-        if self.words.is_empty() {
-            return Ok(numbers);
+    /// Those that have each word in their text or subject. The index knows texts, and records subjects: no message has to be read.
+    async fn with_words(&self, mut numbers: UidSet) -> Result<UidSet> {
+        let Rows { archive, volume, .. } = self.rows;
+        for word in &self.words {
+            let mut found = self.in_texts(&numbers, word).await?;
+            let sought = Sought { subject: word.to_lowercase(), ..Sought::default() };
+            let mut rows = Rows { sought: Some(&sought), ..archive.rows(volume, numbers.minus(&found)) };
+            while let Some(some) = rows.next(WINDOW).await? {
+                found.0.extend(some.iter().map(|row| (row.stored.number, row.stored.number)));
+            }
+            numbers = UidSet::from_ranges(found.0);
+            if numbers.is_empty() {
+                break;
+            }
         }
+        Ok(numbers)
+    }
+
+    async fn in_texts(&self, numbers: &UidSet, word: &str) -> Result<UidSet> {
         let volume = &self.rows.volume;
-        let query = Query::And([vec![Query::Uids(numbers)], self.words.clone()].concat());
+        let query = Query::And(vec![Query::Uids(numbers.clone()), Query::Body(word.to_owned())]);
         let request = Request::Search { mailbox: volume.id, folder: volume.folder, query };
         loop {
             match self.rows.archive.stores.request_in(volume.store, request.clone()).await? {

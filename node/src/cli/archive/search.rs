@@ -73,7 +73,7 @@ pub(in crate::cli) struct Question {
     /// In the subject.
     #[arg(long)]
     subject: Option<String>,
-    /// Each of them anywhere in the message.
+    /// Each of them in the text or the subject.
     #[arg(long)]
     words: Option<String>,
     /// Only of this direction.

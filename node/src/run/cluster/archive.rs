@@ -2,7 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use posthouse_archive::Archive;
+use posthouse_archive::{Archive, Sealing};
+use posthouse_directory::Directory;
 
 use super::Cluster;
 
@@ -49,6 +50,15 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         };
         tokio::select! { () = work => {}, () = deposed => {} }
     }
+}
+
+/// What may be lost of the archive with a node: a store without users can have volumes, and nobody can ask one that is away.
+pub(super) fn lost_with(directory: &Directory, node: u64) -> Vec<String> {
+    let is_used = posthouse_archive::archives(directory) || !Sealing::all(directory).is_empty();
+    let alone = directory.stores().into_iter().filter(|store| is_used && store.replicas == [node]);
+    alone
+        .map(|store| format!("what store {} has of the archive would be lost: it has no other replica", store.id.0))
+        .collect()
 }
 
 fn warn(error: &posthouse_archive::ArchiveError) {

@@ -387,7 +387,8 @@ impl Cluster {
     /// What speaks against removing a node, and what the others do then.
     async fn effects_of_loss(&self, node: u64) -> (Vec<String>, Vec<String>) {
         let view = self.world().await;
-        let against = placement::can_remove(&view, NodeId(node)).err().unwrap_or_default();
+        let mut against = placement::can_remove(&view, NodeId(node)).err().unwrap_or_default();
+        against.extend(super::archive::lost_with(&self.parts.directory, node));
         let mut steps = Vec::new();
         if view.domain.voters.contains(&NodeId(node)) {
             steps.push("another node takes its vote on the directory".to_owned());

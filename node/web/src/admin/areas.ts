@@ -39,6 +39,11 @@ export const AREAS: Area[] = [
     { to: "/limits", label: "Limits", needs: "read" },
     { to: "/figures", label: "Figures", needs: "read" },
   ] },
+  { label: "Archive", tabs: [
+    { to: "/archive", label: "Search the archive", needs: "searchArchive" },
+    { to: "/archive-rules", label: "Rules and holds", needs: "read" },
+    { to: "/archive-volumes", label: "Volumes", needs: "read" },
+  ] },
   { label: "Webmail", tabs: [
     { to: "/appearance", label: "Appearance", needs: "seeAccounts" },
     { to: "/sessions", label: "Sessions and pictures", needs: "read" },

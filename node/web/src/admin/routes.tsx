@@ -6,6 +6,9 @@ import { AccountPage } from "./pages/account";
 import { SharingPage } from "../shared/account/sharing";
 import { AliasesPage } from "./pages/aliases";
 import { AppearancePage } from "./pages/appearance/appearance";
+import { ArchiveRulesPage } from "./pages/archive/rules";
+import { ArchiveSearchPage } from "./pages/archive/search";
+import { VolumesPage } from "./pages/archive/volumes";
 import { AuditPage } from "./pages/audit";
 import { BackupPage } from "./pages/backup";
 import { CausesPage } from "./pages/causes";
@@ -71,6 +74,9 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/causes", component: CausesPage }),
   createRoute({ getParentRoute: () => shell, path: "/access", component: AccessPage }),
   createRoute({ getParentRoute: () => shell, path: "/queue", component: QueuePage }),
+  createRoute({ getParentRoute: () => shell, path: "/archive", component: ArchiveSearchPage }),
+  createRoute({ getParentRoute: () => shell, path: "/archive-rules", component: ArchiveRulesPage }),
+  createRoute({ getParentRoute: () => shell, path: "/archive-volumes", component: VolumesPage }),
   createRoute({ getParentRoute: () => shell, path: "/figures", component: FiguresPage }),
   createRoute({ getParentRoute: () => shell, path: "/filter", component: FilterPage }),
   createRoute({ getParentRoute: () => shell, path: "/messages", component: MessagesPage }),

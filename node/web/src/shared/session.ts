@@ -23,12 +23,14 @@ export function useSession() {
 
 /** What the pages offer. The server decides; this only hides what it would refuse. */
 export function useRights() {
-  const rights = useSession().data?.rights ?? "none";
+  const session = useSession().data;
+  const rights = session?.rights ?? "none";
   return {
     seeAccounts: rights !== "none",
     changeAccounts: rights === "own_domain" || rights === "full",
     read: rights === "read_only" || rights === "full",
     full: rights === "full",
+    searchArchive: Boolean(session?.searches_archive),
   };
 }
 

@@ -44,7 +44,7 @@ pub(crate) struct ArchiveQuery {
     person: Option<String>,
     /// In the subject.
     subject: Option<String>,
-    /// Each of them anywhere in the message.
+    /// Each of them in the text or the subject.
     words: Option<String>,
     /// `in`, `out`, `internal` or `relayed`.
     #[param(value_type = Option<String>)]

@@ -1,0 +1,107 @@
+//! Exports, and what is found in changed ones.
+
+use std::{
+    collections::BTreeMap,
+    io::{Cursor, Read, Write},
+};
+
+use ring::digest::{SHA256, digest};
+use zip::{ZipArchive, ZipWriter, write::SimpleFileOptions};
+
+use super::*;
+use crate::{EXPORT_DONE, check_export, rows::hex};
+
+type Files = BTreeMap<String, Vec<u8>>;
+
+async fn export(site: &Site, question: Question) -> Vec<u8> {
+    let mut pieces = site.bob().export(&question).await.unwrap().pieces();
+    assert!(site.audit().await.iter().any(|line| line.starts_with("exports from the archive")));
+    let mut all = Vec::new();
+    while let Some(piece) = pieces.recv().await {
+        all.extend(piece.unwrap());
+    }
+    all
+}
+
+fn unpack(zip: &[u8]) -> Files {
+    let mut zip = ZipArchive::new(Cursor::new(zip)).unwrap();
+    let read = |at| {
+        let (mut file, mut bytes) = (zip.by_index(at).unwrap(), Vec::new());
+        file.read_to_end(&mut bytes).unwrap();
+        (String::from_utf8(file.name_raw().to_vec()).unwrap(), bytes)
+    };
+    (0..6).map(read).collect()
+}
+
+fn pack(files: &Files) -> Cursor<Vec<u8>> {
+    let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
+    for (name, bytes) in files {
+        zip.start_file(name, SimpleFileOptions::default()).unwrap();
+        zip.write_all(bytes).unwrap();
+    }
+    zip.finish().unwrap()
+}
+
+/// As somebody would who wants to hide a change.
+fn with_new_sums(mut files: Files) -> Files {
+    files.remove("SHA256SUMS");
+    let line = |(name, bytes): (&String, &Vec<u8>)| format!("{}  {name}\n", hex(digest(&SHA256, bytes).as_ref()));
+    let sums: String = files.iter().map(line).collect();
+    files.insert("SHA256SUMS".into(), sums.into());
+    files
+}
+
+#[tokio::test]
+async fn an_export_has_what_was_found_and_shows_each_change() {
+    let site = Site::on().await;
+    site.receive(0, ANNA, "case first").await;
+    site.receive(1, ANNA, "other").await;
+    site.receive(40, CHEN, "case second").await;
+    let zip = export(&site, Question { subject: "case".into(), ..Question::default() }).await;
+    let whole = check_export(Cursor::new(&zip)).unwrap();
+    assert_eq!((whole.messages, &whole.problems), (2, &Vec::new()));
+    assert_eq!(site.audit().await[0], format!("{EXPORT_DONE}{}: 2 messages", whole.fingerprint));
+    let files = unpack(&zip);
+    let [eml, json] = [0, 1].map(|at| files.keys().nth(at).unwrap().clone());
+    assert_eq!((&eml[..8], &files[&eml][..]), ("2026-01/", text("case first").as_bytes()));
+
+    let changed = |name: &str, from: &str, to: &str| {
+        let text = String::from_utf8(files.get(name).cloned().unwrap_or_default()).unwrap();
+        let mut files = files.clone();
+        files.insert(name.to_owned(), text.replace(from, to).into());
+        files
+    };
+    let without = |names: &[&String]| files.clone().into_iter().filter(|(name, _)| !names.contains(&name)).collect();
+    for (files, problem) in [
+        (changed(&eml, "first", "third"), "was changed"),
+        (changed("more.eml", "", "text"), "was added"),
+        (without(&[&eml]), "is missing"),
+        (with_new_sums(changed(&eml, "first", "third")), "not the message that was archived"),
+        (with_new_sums(changed(&json, "anna@", "bob@")), "does not fit its record"),
+        (with_new_sums(without(&[&eml, &json])), "it had 2 messages"),
+    ] {
+        let found = check_export(pack(&files)).unwrap().problems;
+        assert!(found.len() == 1 && found[0].contains(problem), "{problem}: {found:?}");
+    }
+    assert!(check_export(Cursor::new(&zip[..zip.len() - 30])).is_err());
+    // whatever byte is another one: it is told, or what is in the file is the same
+    for at in (0..zip.len()).step_by(7) {
+        let mut spoiled = zip.clone();
+        spoiled[at] ^= 1 << (at % 8);
+        if let Ok(found) = check_export(Cursor::new(spoiled)) {
+            assert!(!found.problems.is_empty() || found == whole, "byte {at}");
+        }
+    }
+    site.end().await;
+}
+
+#[tokio::test]
+async fn a_damaged_message_is_named_in_the_export_and_the_rest_comes() {
+    let site = Site::on().await;
+    site.receive(0, ANNA, "damaged").await;
+    site.receive(1, ANNA, "whole").await;
+    site.database(1).execute("UPDATE small_bodies SET bytes = x'00' WHERE body = 1", []).unwrap();
+    let found = check_export(Cursor::new(export(&site, Question::default()).await)).unwrap();
+    assert!(found.messages == 1 && found.problems[0].ends_with("-1 is missing or changed"), "{found:?}");
+    site.end().await;
+}

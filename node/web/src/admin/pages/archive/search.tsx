@@ -1,0 +1,126 @@
+import { Alert, Button, Center, Group, NativeSelect, Paper, SimpleGrid, Stack, Table, Text, TextInput } from "@mantine/core";
+import { useInfiniteQuery, useQuery } from "@tanstack/react-query";
+import { type ChangeEvent, type FormEvent, useState } from "react";
+
+import { api, type Schemas } from "../../../shared/api/client";
+import { bytes, when } from "../../../shared/format";
+import { Editor } from "../../../shared/parts/editor";
+import { Empty, Loaded } from "../../../shared/parts/feedback";
+import { Listing } from "../../../shared/parts/listing";
+import { Page } from "../../../shared/parts/page";
+import { DIRECTIONS, directionsInWords, midnight } from "./parts";
+
+type Found = Schemas["ArchivedMessage"];
+
+const BLANK = { words: "", subject: "", person: "", sender: "", recipient: "", direction: "", first: "", last: "" };
+/** Each request is a line of the audit log: none is made that nobody has asked for. */
+const ONCE = { staleTime: Infinity, gcTime: 0, retry: false, refetchInterval: false } as const;
+
+const subjectOf = (one: Found) => one.subject || "(no subject)";
+
+function queryOf({ first, last, ...texts }: typeof BLANK) {
+  return { ...texts, since: midnight(first), before: midnight(last, 1) };
+}
+
+export function ArchiveSearchPage() {
+  const [form, setForm] = useState(BLANK);
+  const [asked, setAsked] = useState<{ form: typeof BLANK; at: number } | null>(null);
+  const field = (name: keyof typeof BLANK) => ({
+    value: form[name],
+    onChange: (e: ChangeEvent<HTMLInputElement | HTMLSelectElement>) => setForm({ ...form, [name]: e.currentTarget.value }),
+  });
+  const search = (event: FormEvent) => {
+    event.preventDefault();
+    setAsked({ form, at: Date.now() });
+  };
+  return (
+    <Page title="Search the archive" about="Each search, reading and export is written into the audit log with your name. Parts of words and addresses are enough.">
+      <form onSubmit={search}>
+        <Stack>
+          <SimpleGrid cols={{ base: 1, xs: 2, md: 4 }}>
+            <TextInput label="Words" {...field("words")} />
+            <TextInput label="Subject" {...field("subject")} />
+            <TextInput type="date" label="First day" {...field("first")} />
+            <TextInput type="date" label="Last day" {...field("last")} />
+            <TextInput label="Sender" autoCapitalize="none" {...field("sender")} />
+            <TextInput label="Recipient" autoCapitalize="none" {...field("recipient")} />
+            <TextInput label="Sender or recipient" autoCapitalize="none" {...field("person")} />
+            <NativeSelect label="Direction" data={[{ value: "", label: "Any" }, ...DIRECTIONS]} {...field("direction")} />
+          </SimpleGrid>
+          <Group><Button type="submit">Search</Button></Group>
+        </Stack>
+      </form>
+      {asked && <Results key={asked.at} query={queryOf(asked.form)} at={asked.at} />}
+    </Page>
+  );
+}
+
+function Results({ query, at }: { query: ReturnType<typeof queryOf>; at: number }) {
+  const [opened, setOpened] = useState<Found | null>(null);
+  const found = useInfiniteQuery({
+    ...ONCE,
+    queryKey: ["archive", "found", at],
+    queryFn: ({ pageParam }) => api("get", "/archive/messages", { query: { ...query, from: pageParam } }),
+    initialPageParam: undefined as string | undefined,
+    getNextPageParam: (last) => last.next ?? undefined,
+  });
+  const exported = new URLSearchParams(Object.entries(query).filter(([, value]) => value !== undefined && value !== "").map(([name, value]) => [name, String(value)]));
+  return (
+    <Loaded query={found}>
+      {({ pages }) => {
+        const rows = pages.flatMap((page) => page.items);
+        return (
+          <>
+            {pages.some((page) => page.damaged > 0) && <Alert color="red" role="alert" title="Some records cannot be read">Have an administrator check the archive.</Alert>}
+            {rows.length === 0 ? <Empty title="Nothing matches" /> : (
+              <>
+                <Group justify="space-between">
+                  <Text role="status">Found: {rows.length}{found.hasNextPage && ", and there is more"}</Text>
+                  <Button variant="default" component="a" href={`/api/v1/archive/export?${exported}`} target="_blank" rel="noopener">Export all that matches</Button>
+                </Group>
+                <Listing label="Archived mail" rows={rows} rowKey={(one) => one.id} onOpen={setOpened}
+                  columns={[
+                    { title: "Subject", cell: subjectOf },
+                    { title: "Sender", cell: (one) => one.sender || one.author },
+                    { title: "Recipients", cell: ({ recipients }) => recipients.slice(0, 3).map((to) => to.address).join(", ") + (recipients.length > 3 ? ` and ${recipients.length - 3} more` : "") },
+                    { title: "Direction", cell: (one) => directionsInWords(one.directions) },
+                    { title: "Accepted", cell: (one) => when(one.at) },
+                  ]} />
+                {found.hasNextPage && <Center><Button variant="default" loading={found.isFetchingNextPage} onClick={() => found.fetchNextPage()}>Show older ones</Button></Center>}
+              </>
+            )}
+            {opened && <Opened one={opened} close={() => setOpened(null)} />}
+          </>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+function Opened({ one, close }: { one: Found; close: () => void }) {
+  const message = useQuery({ ...ONCE, queryKey: ["archive", "message", one.id], queryFn: () => api("get", "/archive/messages/{id}", { at: { id: one.id } }) });
+  const reached = ({ address, reached: all }: Found["recipients"][number]) => (all.join() === address || all.length === 0 ? address : `${address} → ${all.join(", ")}`);
+  const facts = [
+    ["Accepted", `${when(one.at)}, ${one.client ? `from ${one.client}` : "made by this server"}`],
+    ["Sender", one.sender || "None, as in reports"],
+    ["From", one.author],
+    ["Signed on", one.signed_on.join(" by ")],
+    ["Recipients", one.recipients.map(reached).join("\n")],
+    ["Size", bytes(one.size)],
+    ["Attachments", message.data?.attachments.join("\n")],
+  ];
+  return (
+    <Editor title={subjectOf(one)} opened onClose={close} extra={<Button variant="default" component="a" href={`/api/v1/archive/messages/${one.id}/file`} download>Save as a file</Button>}>
+      <Table variant="vertical" aria-label="Envelope">
+        <Table.Tbody>
+          {facts.filter(([, value]) => value).map(([name, value]) => (
+            <Table.Tr key={name}><Table.Th w={120} scope="row">{name}</Table.Th><Table.Td className="wrap" style={{ whiteSpace: "pre-line" }}>{value}</Table.Td></Table.Tr>
+          ))}
+        </Table.Tbody>
+      </Table>
+      <Loaded query={message}>
+        {({ text }) => <Paper withBorder p="sm"><Text size="sm" className="wrap" style={{ whiteSpace: "pre-wrap" }}>{text || "It has no text."}</Text></Paper>}
+      </Loaded>
+    </Editor>
+  );
+}

@@ -1,0 +1,63 @@
+import { Alert, Button, Text } from "@mantine/core";
+import { useMutation, useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api, type Schemas, sentence } from "../../../shared/api/client";
+import { bytes, saveText } from "../../../shared/format";
+import { Empty, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
+import { Listing } from "../../../shared/parts/listing";
+import { Page } from "../../../shared/parts/page";
+
+type Volume = Schemas["ArchiveVolume"];
+
+export function VolumesPage() {
+  const volumes = useQuery({ queryKey: ["archive", "volumes"], queryFn: () => api("get", "/archive/volumes") });
+  const [read, setRead] = useState(0);
+  const check = useMutation({
+    mutationFn: async (all: Volume[]) => {
+      const problems: string[] = [];
+      setRead(0);
+      for (const { id, month } of all) {
+        for (let after: number | null | undefined = 0; typeof after === "number"; ) {
+          const part: Schemas["ArchiveCheck"] = await api("get", "/archive/volumes/{id}/check", { at: { id }, query: { after } });
+          problems.push(...part.problems.map((problem) => `${month}, volume ${id}: ${problem}`));
+          setRead((before) => before + part.messages);
+          after = part.next;
+        }
+      }
+      return problems;
+    },
+  });
+  const all = volumes.data ?? [];
+  return (
+    <Page title="Volumes" about="Each store begins a volume every month, and seals it four times a day. Seals that you keep elsewhere show later that nobody has written the archive anew."
+      actions={all.length > 0 && (
+        <>
+          <Button variant="default" onClick={() => saveText("archive-seals.json", JSON.stringify(all, null, 2))}>Save the seals</Button>
+          <Button loading={check.isPending} onClick={() => check.mutate(all)}>Check all</Button>
+        </>
+      )}>
+      <ProblemAlert error={check.error} />
+      {check.isPending && <Text role="status">{read} of {all.reduce((sum, one) => sum + one.messages, 0)} messages are read.</Text>}
+      {check.data?.length === 0 && <Alert color="green" role="status" title="The archive is unchanged">Messages that were read: {read}</Alert>}
+      {check.data && check.data.length > 0 && (
+        <Alert color="red" role="alert" title="The archive is not what it was. Keep the backups that you have.">
+          {check.data.slice(0, 100).map((problem) => <Text key={problem} size="sm" className="wrap">{problem}</Text>)}
+        </Alert>
+      )}
+      <Loaded query={volumes}>
+        {() => all.length === 0 ? <Empty title="Nothing is archived yet" /> : (
+          <Listing label="Volumes" rows={all} rowKey={(one) => one.id}
+            columns={[
+              { title: "Month", cell: (one) => one.month },
+              { title: "Store", cell: (one) => one.store ?? "—" },
+              { title: "Messages", cell: (one) => one.messages },
+              { title: "Size", cell: (one) => bytes(one.bytes) },
+              { title: "Erased by retention", cell: (one) => one.erased },
+              { title: "Seal", cell: (one) => one.problem ? <Text c="red" size="sm">{sentence(one.problem)}</Text> : one.seal ? `At record ${one.seal.number}` : "None yet" },
+            ]} />
+        )}
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,79 @@
+// The archive: an administrator switches it on, and somebody who is none searches it.
+import assert from "node:assert/strict";
+import { connect } from "node:net";
+import { createInterface } from "node:readline";
+import { after, before, test } from "node:test";
+
+import { assertFits, DESK, finish, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+
+const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
+const PASSWORD = need("POSTHOUSE_PASSWORD");
+
+let browser;
+before(async () => { browser = await launch(); });
+after(async () => { await browser?.close(); });
+
+async function deliver(to, message) {
+  const [host, port] = need("POSTHOUSE_SMTP").split(":");
+  const socket = connect(Number(port), host);
+  const lines = ["HELO remote.example", "MAIL FROM:<sender@remote.example>", `RCPT TO:<${to}>`, "DATA", `${message}\r\n.`];
+  for await (const reply of createInterface({ input: socket })) {
+    assert.match(reply, /^[23]/);
+    if (lines.length === 0) break;
+    socket.write(`${lines.shift()}\r\n`);
+  }
+  socket.destroy();
+}
+
+test("mail is archived, held, checked, and found by the one who may", async () => {
+  const admin = await open(browser, URL, DESK);
+  let { page } = admin;
+  await signOn(page, URL, "admin", PASSWORD);
+  await page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
+  await go(page, "Rules and holds");
+  await page.getByText("Nothing is archived.").waitFor();
+  const fill = async (button, fields) => {
+    await page.getByRole("button", { name: button }).click();
+    const dialog = page.getByRole("dialog");
+    for (const [label, value] of Object.entries(fields)) await dialog.getByRole("textbox", { name: label }).fill(value);
+    await dialog.getByRole("button", { name: "Save" }).click();
+    await dialog.waitFor({ state: "detached" });
+  };
+  await fill("Archive mail", {});
+  await fill("Add a rule", { Days: "2190" });
+  await fill("Place a hold", { Address: "anna@example.test", Reason: "case 17" });
+  await fill("Name somebody", { "Name or address": "chen" });
+  for (const text of ["Incoming, Outgoing, Internal, Relayed", "2190 days", "Archive and mailbox", "chen@example.test"]) await page.getByRole("cell", { name: text }).waitFor();
+  assert.equal(await page.getByRole("link", { name: "Search the archive" }).count(), 0);
+  await shot(page, "archive-rules");
+  await deliver("info1@example.test", "From: sender@remote.example\r\nSubject: <b>Offer</b>\r\n\r\nA centrifugal pump.");
+  await deliver("bob@example.test", "From: sender@remote.example\r\nSubject: Lunch\r\n\r\nAt noon?");
+  await go(page, "Volumes");
+  await page.getByRole("button", { name: "Check all" }).click();
+  await page.getByText("Messages that were read: 2").waitFor();
+  await shot(page, "archive-volumes");
+
+  const chen = await open(browser, URL, DESK);
+  ({ page } = chen);
+  await signOn(page, URL, "chen", PASSWORD);
+  await page.getByRole("navigation", { name: "Main menu" }).getByRole("link", { name: "Archive" }).click();
+  await page.getByLabel("Words").fill("pump");
+  await page.keyboard.press("Enter");
+  await page.getByText("Found: 1").waitFor();
+  await shot(page, "archive-search");
+  const exported = await page.request.get(URL + await page.getByRole("link", { name: "Export all that matches" }).getAttribute("href"));
+  assert.equal(exported.headers()["content-type"], "application/zip");
+  await page.getByRole("button", { name: "<b>Offer</b>" }).click();
+  await page.getByText("A centrifugal pump.").waitFor();
+  await page.getByText("info1@example.test → anna@example.test, bob@example.test").waitFor();
+  await shot(page, "archive-message");
+  await page.keyboard.press("Escape");
+  await page.setViewportSize(PHONE);
+  await page.getByRole("table").waitFor({ state: "detached" });
+  await assertFits(page);
+  await finish(chen);
+
+  await go(admin.page, "Audit log");
+  await admin.page.getByText('searched the archive for words "pump"').waitFor();
+  await finish(admin);
+});
