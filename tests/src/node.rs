@@ -275,6 +275,17 @@ impl TestNode {
         }
     }
 
+    /// Gives a node that does not run another disk: nothing but how the machine is reached.
+    pub fn empty(&self) -> Result<()> {
+        let text = std::fs::read_to_string(self.data.join("node.toml"))?;
+        let machine =
+            |line: &&str| !["id =", "host =", "site ="].iter().any(|key| line.starts_with(key));
+        let text: Vec<_> = text.lines().filter(machine).collect();
+        std::fs::remove_dir_all(&self.data)?;
+        std::fs::create_dir(&self.data)?;
+        Ok(std::fs::write(self.data.join("node.toml"), text.join("\n"))?)
+    }
+
     /// Runs the command line against this node.
     pub fn command<I, S>(&self, arguments: I) -> Result<Output>
     where

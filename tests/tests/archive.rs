@@ -18,7 +18,10 @@ const PATIENCE: Duration = Duration::from_secs(90);
 /// Whether the program did it, and what it says.
 fn run(node: &TestNode, words: &[&str]) -> (bool, String) {
     let output = node.command(words).unwrap();
-    (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into())
+    (
+        output.status.success(),
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into(),
+    )
 }
 
 fn done(node: &TestNode, words: &[&str]) -> String {
@@ -31,8 +34,10 @@ fn done(node: &TestNode, words: &[&str]) -> String {
 fn archived(node: &TestNode) -> Vec<String> {
     let found = wait(PATIENCE, || node.json(["archive", "search", "--by", "chen"])).unwrap();
     let line = |one: &serde_json::Value| {
-        let to = one["recipients"].as_array().unwrap().iter().map(|to| [&to["address"], &to["reached"]]);
-        let all = json!([one["sender"], one["signed_on"], to.collect::<Vec<_>>(), one["directions"]]);
+        let to =
+            one["recipients"].as_array().unwrap().iter().map(|to| [&to["address"], &to["reached"]]);
+        let all =
+            json!([one["sender"], one["signed_on"], to.collect::<Vec<_>>(), one["directions"]]);
         all.to_string().replace('"', "").replace("example.test", "")
     };
     found["items"].as_array().unwrap().iter().rev().map(line).collect()
@@ -44,9 +49,10 @@ fn all_mail_is_archived_once_and_outlives_its_node_and_the_cluster() {
     cluster.move_mailbox("bob", 2).unwrap();
     let (one, two) = (cluster.node(1), cluster.node(2));
     assert!(cluster.deliver(1, "anna", "before").unwrap().starts_with("250"));
-    let script = one.scratch().join("rules.sieve");
-    fs::write(&script, "if header :contains \"subject\" \"pass on\" { redirect \"chen@example.test\"; }").unwrap();
-    done(one, &["script", "set", "--user", "bob", script.to_str().unwrap()]);
+    let web = |name| {
+        Web::sign_on_as(one.port("admin"), tls_config(&one.ca()).unwrap(), PATIENCE, name, PASSWORD)
+            .unwrap()
+    };
     done(one, &["archive", "on"]);
     done(one, &["archive", "grant", "chen"]);
     // the other node has the rules too
@@ -55,6 +61,11 @@ fn all_mail_is_archived_once_and_outlives_its_node_and_the_cluster() {
     assert!(cluster.deliver(2, "info1", "both").unwrap().starts_with("250"));
     cluster.wait_for_inbox(1, "anna", &["before", "both"]).unwrap();
     cluster.wait_for_inbox(1, "bob", &["both"]).unwrap();
+    let forward = json!({"rules": [{"actions": [{"do": "forward", "with": "chen@example.test"}]}]});
+    assert_eq!(
+        web("admin").request("PUT", "/api/v1/session/rules", Some(&forward)).unwrap().0,
+        200
+    );
     let mut smtp = Smtp::greet(Lines::tls(one.port("submissions"), &one.ca()).unwrap()).unwrap();
     for line in [
         &format!("AUTH PLAIN {}", STANDARD.encode(format!("\0anna\0{PASSWORD}"))),
@@ -62,20 +73,20 @@ fn all_mail_is_archived_once_and_outlives_its_node_and_the_cluster() {
         "RCPT TO:<bob@example.test>",
         "RCPT TO:<admin@example.test>",
         "DATA",
-        "From: anna@example.test\r\nTo: bob@example.test\r\nSubject: pass on\r\nMessage-ID: <on@example.test>\r\n\r\nA pump.\r\n.",
+        "From: anna@example.test\r\nTo: bob@example.test\r\nSubject: pass on\r\nMessage-ID: <on>\r\n\r\nA pump.\r\n.",
     ] {
         let reply = smtp.command(line).unwrap();
         assert!(reply.starts_with(['2', '3']), "{reply}");
     }
+    cluster.wait_for_inbox(1, "chen", &["on"]).unwrap();
     cluster.wait_until_delivered().unwrap();
     let all = [
         "[sender@remote.example,[],[[info1@,[anna@,bob@]]],[in]]",
         "[anna@,[anna@],[[bob@,[bob@]],[admin@,[admin@]]],[internal]]",
-        "[bob@,[],[[chen@,[chen@]]],[internal]]",
+        "[admin@,[],[[chen@,[chen@]]],[internal]]",
     ];
     assert_eq!(archived(two), all);
 
-    let web = |name| Web::sign_on_as(one.port("admin"), tls_config(&one.ca()).unwrap(), PATIENCE, name, PASSWORD).unwrap();
     let status = |web: &Web, path| web.request("GET", path, None).unwrap().0;
     let (admin, chen) = (web("admin"), web("chen"));
     assert_eq!(status(&admin, "/api/v1/archive/messages?by=chen"), 403);
@@ -90,7 +101,8 @@ fn all_mail_is_archived_once_and_outlives_its_node_and_the_cluster() {
     let text = done(one, &["archive", "verify", &path("all.zip")]);
     assert!(text.contains("3 messages fit") && text.contains("log has this fingerprint"), "{text}");
     let others = "python3 -m zipfile -e all.zip out && cd out && sha256sum --strict -c SHA256SUMS";
-    let output = Command::new("sh").args(["-c", others]).current_dir(folder.path()).output().unwrap();
+    let output =
+        Command::new("sh").args(["-c", others]).current_dir(folder.path()).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     assert_eq!(String::from_utf8_lossy(&output.stdout).matches(".eml: OK").count(), 3);
 

@@ -28,17 +28,6 @@ fn done(node: &TestNode, words: &[&str], file: &Path) -> String {
     text
 }
 
-/// Another disk: nothing but how the machine is reached.
-fn empty(data: &Path) {
-    let text = fs::read_to_string(data.join("node.toml")).unwrap();
-    let machine =
-        |line: &&str| !["id =", "host =", "site ="].iter().any(|key| line.starts_with(key));
-    let text: Vec<_> = text.lines().filter(machine).collect();
-    fs::remove_dir_all(data).unwrap();
-    fs::create_dir(data).unwrap();
-    fs::write(data.join("node.toml"), text.join("\n")).unwrap();
-}
-
 #[test]
 fn a_domain_whose_nodes_are_all_gone_comes_back_on_one_and_grows_again() {
     let mut cluster = TestCluster::start(2).unwrap();
@@ -61,7 +50,7 @@ fn a_domain_whose_nodes_are_all_gone_comes_back_on_one_and_grows_again() {
     cluster.kill(2).unwrap();
     let (made, text) = run(cluster.node(1), &["backup", "restore"], &file);
     assert!(!made && text.contains("set up already; nothing was changed"), "{text}");
-    empty(cluster.node(1).data());
+    cluster.node(1).empty().unwrap();
     let text = done(cluster.node(1), &["backup", "restore"], &file);
     assert!(text.contains("This is") && text.contains("2 messages are back"), "{text}");
     cluster.restart(1).unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
@@ -95,7 +84,7 @@ fn a_restore_that_breaks_off_leaves_a_blank_node() {
     let bytes = fs::read(&whole).unwrap();
     fs::write(&cut, &bytes[..bytes.len() - 1]).unwrap();
     node.stop().unwrap();
-    empty(node.data());
+    node.empty().unwrap();
     let (made, text) = run(&node, &["backup", "restore"], &cut);
     assert!(!made && text.contains("not copied, to its end"), "{text}");
     assert!(!node.data().join("restoring").exists());

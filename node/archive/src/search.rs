@@ -130,7 +130,8 @@ impl<'a> Finder<'a> {
         for word in &self.words {
             let mut found = self.in_texts(&numbers, word).await?;
             let sought = Sought { subject: word.to_lowercase(), ..Sought::default() };
-            let mut rows = Rows { sought: Some(&sought), ..archive.rows(volume, numbers.minus(&found)) };
+            let mut rows =
+                Rows { sought: Some(&sought), ..archive.rows(volume, numbers.minus(&found)) };
             while let Some(some) = rows.next(WINDOW).await? {
                 found.0.extend(some.iter().map(|row| (row.stored.number, row.stored.number)));
             }

@@ -117,7 +117,13 @@ impl Site {
         let site = Self { archive, stores, ids: AtomicU64::new(1), node, folder };
         let domain = |id, name: &str| {
             let (name, aliases, description) = (name.to_owned(), Vec::new(), String::new());
-            Change::PutDomain(Domain { id: DomainId(id), name, aliases, primary: id == ONE, description })
+            Change::PutDomain(Domain {
+                id: DomainId(id),
+                name,
+                aliases,
+                primary: id == ONE,
+                description,
+            })
         };
         let user = || Kind::User(User::default());
         let targets = vec!["anna@one.test".into(), "agent@far.test".into()];
@@ -127,7 +133,12 @@ impl Site {
             account(ANNA, ONE, "anna", user()),
             account(BOB, ONE, "bob", user()),
             account(CHEN, TWO, "chen", user()),
-            account(AccountId(Uuid::from_u128(0xd)), ONE, "sales", Kind::Alias(AliasInfo { targets })),
+            account(
+                AccountId(Uuid::from_u128(0xd)),
+                ONE,
+                "sales",
+                Kind::Alias(AliasInfo { targets }),
+            ),
         ]))
         .await;
         site.change(Right::set(BOB, Some(&Right::default()))).await;
@@ -158,7 +169,8 @@ impl Site {
 
     /// A delivery into one mailbox.
     fn delivery(&self, from: &str, to: AccountId, message: &str) -> Request {
-        let Outgoing { delivery, envelope, message, .. } = Outgoing::new(0, from, &[], message.into());
+        let Outgoing { delivery, envelope, message, .. } =
+            Outgoing::new(0, from, &[], message.into());
         let local = vec![LocalRecipient { mailbox: MailboxId(to.0), address: self.address(to) }];
         let delivery = DeliveryId(delivery.0 + self.id());
         Request::DeliverOnce { delivery, envelope, local, relay: Vec::new(), message }

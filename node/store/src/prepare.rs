@@ -93,7 +93,6 @@ fn take_messages(request: &mut Request) -> Vec<Message> {
         | Request::DeliverOnce { message, .. }
         | Request::ChangeSubmission(crate::SubmissionChange::Add { message, .. })
         | Request::DeliverTo { message, .. } => vec![take(message)],
-        Request::Archived { request, .. } => take_messages(request),
         Request::ChangeArchive(crate::ArchiveChange::Take { bodies, .. }) => std::mem::take(bodies),
         Request::SpoolUpdate { report: Some(report), .. } => vec![take(&mut report.message)],
         Request::ChangeObjects { change, .. } => {

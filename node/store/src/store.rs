@@ -351,7 +351,6 @@ impl Store {
                 | Request::DeliverTo { .. }
                 | Request::SpoolUpdate { .. }
                 | Request::ChangeSubmission(_)
-                | Request::Archived { .. }
                 | Request::ChangeArchive(_)
                 | Request::ChangeObjects { .. }
                 | Request::ChangeEmails {

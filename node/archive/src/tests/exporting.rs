@@ -45,7 +45,9 @@ fn pack(files: &Files) -> Cursor<Vec<u8>> {
 /// As somebody would who wants to hide a change.
 fn with_new_sums(mut files: Files) -> Files {
     files.remove("SHA256SUMS");
-    let line = |(name, bytes): (&String, &Vec<u8>)| format!("{}  {name}\n", hex(digest(&SHA256, bytes).as_ref()));
+    let line = |(name, bytes): (&String, &Vec<u8>)| {
+        format!("{}  {name}\n", hex(digest(&SHA256, bytes).as_ref()))
+    };
     let sums: String = files.iter().map(line).collect();
     files.insert("SHA256SUMS".into(), sums.into());
     files
@@ -71,7 +73,9 @@ async fn an_export_has_what_was_found_and_shows_each_change() {
         files.insert(name.to_owned(), text.replace(from, to).into());
         files
     };
-    let without = |names: &[&String]| files.clone().into_iter().filter(|(name, _)| !names.contains(&name)).collect();
+    let without = |names: &[&String]| {
+        files.clone().into_iter().filter(|(name, _)| !names.contains(&name)).collect()
+    };
     for (files, problem) in [
         (changed(&eml, "first", "third"), "was changed"),
         (changed("more.eml", "", "text"), "was added"),
@@ -102,6 +106,9 @@ async fn a_damaged_message_is_named_in_the_export_and_the_rest_comes() {
     site.receive(1, ANNA, "whole").await;
     site.database(1).execute("UPDATE small_bodies SET bytes = x'00' WHERE body = 1", []).unwrap();
     let found = check_export(Cursor::new(export(&site, Question::default()).await)).unwrap();
-    assert!(found.messages == 1 && found.problems[0].ends_with("-1 is missing or changed"), "{found:?}");
+    assert!(
+        found.messages == 1 && found.problems[0].ends_with("-1 is missing or changed"),
+        "{found:?}"
+    );
     site.end().await;
 }

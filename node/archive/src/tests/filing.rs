@@ -4,7 +4,8 @@ use std::time::Instant;
 
 use posthouse_store::{
     Direction::{In, Out},
-    FlagChange, Flags, Holding, Refusal, Report, SubmissionChange, UidSet,
+    Facts, FlagChange, Flags, Holding, Message, ObjectChange, ObjectKind, Only, Refusal, Report,
+    SubmissionChange, UidSet,
 };
 
 use super::*;
@@ -16,8 +17,10 @@ impl Site {
         let signed_on = user.map(|user| MailboxId(user.0)).into_iter().collect();
         let provenance = &Provenance { signed_on, ..stranger(to) };
         let arriving = Arriving { delivery: DeliveryId(1), sender, provenance, message: b"\r\n" };
-        let ways = crate::entry(&self.archive.directory, &arriving).into_iter().flat_map(|e| e.ways);
-        ways.map(|(domain, way)| format!("{} {way:?}", domain.map_or(0, |id| id.as_u128()))).collect()
+        let ways =
+            crate::entry(&self.archive.directory, &arriving).into_iter().flat_map(|e| e.ways);
+        ways.map(|(domain, way)| format!("{} {way:?}", domain.map_or(0, |id| id.as_u128())))
+            .collect()
     }
 }
 
@@ -69,7 +72,10 @@ async fn what_is_repeated_handed_on_or_refused_is_not_archived_again() {
 
     let [found] = &site.find(Question::default()).await[..] else { panic!() };
     let reached = found.recipients.iter().map(|to| format!("{} {:?}", to.address, to.reached));
-    let wanted = [r#"sales@one.test ["anna@one.test", "agent@far.test"]"#, r#"chen@two.test ["chen@two.test"]"#];
+    let wanted = [
+        r#"sales@one.test ["anna@one.test", "agent@far.test"]"#,
+        r#"chen@two.test ["chen@two.test"]"#,
+    ];
     assert_eq!(reached.collect::<Vec<_>>(), wanted);
     assert_eq!((&*found.sender, &*found.author), ("pal@far.test", "writer@far.test"));
     site.end().await;
@@ -80,24 +86,37 @@ async fn held_mail_is_archived_when_it_goes_and_reports_as_they_are_made() {
     let site = Site::on().await;
     let signed_on = vec![MailboxId(ANNA.0), MailboxId(BOB.0)];
     let stores = site.stores.accepting(|| Provenance { signed_on, ..stranger(&["pal@far.test"]) });
-    let ask = async |change| stores.request_in(GroupId(1), Request::ChangeSubmission(change)).await.unwrap();
-    let letter = |id, subject| Outgoing::new(id, "anna@one.test", &["pal@far.test".into()], text(subject).into());
-    for (id, key, subject, until) in
-        [(1, 1, "at once", None), (2, 1, "again", None), (3, 3, "later", Some(0)), (4, 4, "never", Some(0))]
-    {
+    let ask = async |change| {
+        stores.request_in(GroupId(1), Request::ChangeSubmission(change)).await.unwrap()
+    };
+    let letter = |id, subject| {
+        Outgoing::new(id, "anna@one.test", &["pal@far.test".into()], text(subject).into())
+    };
+    for (id, key, subject, until) in [
+        (1, 1, "at once", None),
+        (2, 1, "again", None),
+        (3, 3, "later", Some(0)),
+        (4, 4, "never", Some(0)),
+    ] {
         let Outgoing { delivery: id, envelope, recipients, message } = letter(id, subject);
         let (owner, until) = (MailboxId(ANNA.0), until.map(Timestamp));
-        let holding = Box::new(Holding { owner, key, known: Vec::new(), until, note: String::new() });
+        let holding =
+            Box::new(Holding { owner, key, known: Vec::new(), until, note: String::new() });
         let deed = String::new();
         ask(SubmissionChange::Add { id, holding, deed, envelope, recipients, message }).await;
     }
     assert_eq!(site.subjects().await, ["at once"]);
     ask(SubmissionChange::Cancel(DeliveryId(4))).await;
     ask(SubmissionChange::Release(DeliveryId(3))).await;
-    assert_eq!(site.find(Question::default()).await[0].signed_on, ["anna@one.test", "bob@one.test"]);
+    assert_eq!(
+        site.find(Question::default()).await[0].signed_on,
+        ["anna@one.test", "bob@one.test"]
+    );
 
-    let local = vec![LocalRecipient { mailbox: MailboxId(ANNA.0), address: "anna@one.test".into() }];
-    let report = Some(Box::new(Report { local, relay: Vec::new(), message: letter(5, "report").message }));
+    let local =
+        vec![LocalRecipient { mailbox: MailboxId(ANNA.0), address: "anna@one.test".into() }];
+    let report =
+        Some(Box::new(Report { local, relay: Vec::new(), message: letter(5, "report").message }));
     let (id, due) = (posthouse_store::SpoolId(1), Timestamp(0));
     let update = Request::SpoolUpdate { id, outcomes: Vec::new(), due, report };
     assert_eq!(site.stores.request_in(GroupId(1), update).await.unwrap(), Response::Done);
@@ -107,19 +126,58 @@ async fn held_mail_is_archived_when_it_goes_and_reports_as_they_are_made() {
 }
 
 #[tokio::test]
+async fn an_invitation_is_archived_with_who_has_changed_the_event() {
+    let site = Site::on().await;
+    let mailbox = MailboxId(ANNA.0);
+    let folders = site.stores.object_folders(mailbox, None).await.unwrap().unwrap();
+    let change = ObjectChange::Put {
+        folder: folders.iter().find(|folder| folder.slug == "calendar").unwrap().id,
+        facts: Facts { ident: "1".into(), kind: ObjectKind::Event, first: 0, last: 1, flags: 0 },
+        name: "1.ics".into(),
+        object: Message("the event".into()),
+        quiet: false,
+        by: None,
+        only: Only::Always,
+        mail: vec![Outgoing::new(
+            9,
+            "anna@one.test",
+            &["pal@far.test".into()],
+            text("come").into(),
+        )],
+    };
+    let bob = posthouse_store::Actor::client(
+        MailboxId(BOB.0),
+        "bob".into(),
+        "DAV",
+        [192, 0, 2, 9].into(),
+    );
+    bob.does(site.stores.request(Request::ChangeObjects { mailbox, change })).await.unwrap();
+    let [found] = &site.find(Question::default()).await[..] else { panic!() };
+    assert_eq!((&*found.signed_on[0], &*found.directions[0]), ("bob@one.test", "out"));
+    assert_eq!(site.bob().read(&found.id).await.unwrap().1, text("come"));
+    site.end().await;
+}
+
+#[tokio::test]
 async fn a_message_is_stored_once_and_outlives_its_mailbox() {
     let site = Site::on().await;
-    let (small, large) = (text("small") + &"x".repeat(10_000), text("large") + &"y".repeat(500_000));
+    let (small, large) =
+        (text("small") + &"x".repeat(10_000), text("large") + &"y".repeat(500_000));
     for message in [&small, &large] {
         site.receive_at(0, ("pal@far.test", ANNA), message).await;
     }
     let stored = site.count(1, "SELECT sum(size) FROM bodies") as usize;
     assert!(stored - small.len() - large.len() < 2 * 400, "{stored} bytes: more than two records");
     let mailbox = MailboxId(ANNA.0);
-    let Ok(Response::Quota { usage, .. }) = site.stores.request(Request::Quota { mailbox }).await else { panic!() };
+    let Ok(Response::Quota { usage, .. }) = site.stores.request(Request::Quota { mailbox }).await
+    else {
+        panic!()
+    };
     assert_eq!(usage.bytes as usize, small.len() + large.len());
     site.stores.request(Request::RemoveMailbox { mailbox }).await.unwrap();
-    while site.stores.request_in(GroupId(1), Request::Sweep).await.unwrap() == Response::More(true) {}
+    while site.stores.request_in(GroupId(1), Request::Sweep).await.unwrap() == Response::More(true)
+    {
+    }
 
     let volume = site.volumes().await[0];
     let (mailbox, folder, uids) = (volume.id, volume.folder, UidSet(vec![(1, 9)]));
@@ -153,13 +211,15 @@ async fn what_archiving_costs_delivery() {
     for round in 0..ROUNDS {
         for (site, seconds) in sites.iter().zip(&mut seconds) {
             let started = Instant::now();
-            let send = async |site: Arc<Site>, sender| {
+            let send = move |site: Arc<Site>, sender| async move {
                 for number in 0..EACH {
-                    let message = text(&format!("{round} {sender} {number}")) + &"some words\r\n".repeat(350);
+                    let message =
+                        text(&format!("{round} {sender} {number}")) + &"some words\r\n".repeat(350);
                     site.receive_at(0, ("pal@far.test", ANNA), &message).await;
                 }
             };
-            let all: tokio::task::JoinSet<_> = (0..SENDERS).map(|one| send(site.clone(), one)).collect();
+            let all: tokio::task::JoinSet<_> =
+                (0..SENDERS).map(|one| send(site.clone(), one)).collect();
             all.join_all().await;
             seconds.push(started.elapsed().as_secs_f64());
         }
@@ -170,5 +230,7 @@ async fn what_archiving_costs_delivery() {
     let more = (sites[1].count(1, pages) - sites[0].count(1, pages)) / count as i64;
     let mut ratios: Vec<_> = seconds[1].iter().zip(&seconds[0]).map(|(on, off)| on / off).collect();
     ratios.sort_by(f64::total_cmp);
-    println!("time with the archive to time without: {ratios:.2?}; {more} bytes more for a message");
+    println!(
+        "time with the archive to time without: {ratios:.2?}; {more} bytes more for a message"
+    );
 }

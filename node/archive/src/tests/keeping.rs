@@ -61,14 +61,16 @@ async fn a_hold_wins_over_retention_and_the_chain_stays_whole() {
     assert_eq!(site.problems().await, [""; 0]);
     let volume = site.volumes().await[0].id;
     let first_seal = Sealing::of(&site.archive.directory, volume).seal.unwrap();
-    site.change(Change::All(vec![Hold::set(ONE, None), Hold::set(TWO, Some(&Hold::default()))])).await;
+    site.change(Change::All(vec![Hold::set(ONE, None), Hold::set(TWO, Some(&Hold::default()))]))
+        .await;
     assert!(held(BOB).any());
     assert_eq!(site.keep_up(100).await, 0, "everybody's mail is held");
     site.change(Hold::set(TWO, None)).await;
     assert_eq!(site.keep_up(100).await, 4);
     let checked = site.archive.verify(volume, 0, &[first_seal]).await.unwrap();
     assert_eq!((checked.messages, checked.erased, checked.problems), (0, 13, Vec::new()));
-    let envelopes = "SELECT count(*) FROM small_bodies WHERE instr(bytes, CAST('pal@far.test' AS BLOB))";
+    let envelopes =
+        "SELECT count(*) FROM small_bodies WHERE instr(bytes, CAST('pal@far.test' AS BLOB))";
     assert_eq!(site.count(1, envelopes), 0);
     site.end().await;
 }
@@ -77,7 +79,12 @@ async fn a_hold_wins_over_retention_and_the_chain_stays_whole() {
 async fn volumes_leave_a_store_whole_also_after_a_break() {
     let site = Site::on().await;
     for day in 0..6 {
-        site.receive_at(day * 5 * DAY, ("pal@far.test", CHEN), &(text("moved") + &"z".repeat(day as usize * 9000))).await;
+        site.receive_at(
+            day * 5 * DAY,
+            ("pal@far.test", CHEN),
+            &(text("moved") + &"z".repeat(day as usize * 9000)),
+        )
+        .await;
     }
     site.keep(vec![days(10)]).await;
     assert_eq!(site.keep_up(11).await, 1);

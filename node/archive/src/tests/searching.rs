@@ -34,7 +34,12 @@ async fn pages_go_through_all_stores_and_months_while_mail_comes_in() {
 async fn all_that_is_asked_has_to_hold() {
     let site = Site::on().await;
     site.receive_at(0, ("pal@far.test", ANNA), &(text("Offer") + "A centrifugal pump.")).await;
-    site.receive_at(20 * DAY, ("tax@state.test", CHEN), &(text("=?utf-8?q?Pr=C3=BCfung?=") + "A pump.")).await;
+    site.receive_at(
+        20 * DAY,
+        ("tax@state.test", CHEN),
+        &(text("=?utf-8?q?Pr=C3=BCfung?=") + "A pump."),
+    )
+    .await;
     let any = Question::default;
     for (question, wanted) in [
         (Question { sender: "state".into(), ..any() }, &["Prüfung"][..]),
@@ -52,7 +57,11 @@ async fn all_that_is_asked_has_to_hold() {
         (Question { direction: Some(posthouse_store::Direction::Out), ..any() }, &[]),
     ] {
         let found = site.find(question.clone()).await;
-        assert_eq!(found.iter().map(|one| &*one.subject).collect::<Vec<_>>(), wanted, "{question:?}");
+        assert_eq!(
+            found.iter().map(|one| &*one.subject).collect::<Vec<_>>(),
+            wanted,
+            "{question:?}"
+        );
     }
     let long = site.bob().search(&Question { words: "a ".repeat(17), ..any() }, None, 5).await;
     assert!(matches!(long, Err(ArchiveError::Invalid(_))));
@@ -69,12 +78,18 @@ async fn the_right_is_by_name_and_domain_and_nothing_is_told_that_is_not_logged(
     site.change(Right::set(CHEN, Some(&Right { domains: Some(vec![TWO]) }))).await;
     let chen = site.archive.searcher(Actor::System("command line".into()), CHEN).unwrap();
     let question = Question { subject: "of".into(), ..Question::default() };
-    assert_eq!(chen.search(&question, None, 9).await.unwrap().messages, std::slice::from_ref(of_two));
+    assert_eq!(
+        chen.search(&question, None, 9).await.unwrap().messages,
+        std::slice::from_ref(of_two)
+    );
     assert!(matches!(chen.read(&of_one.id).await, Err(ArchiveError::NotFound)));
     assert_eq!(chen.read(&of_two.id).await.unwrap().1, text("of two"));
     let lines = site.audit().await;
     assert!(lines[0].starts_with(&format!("read the message {}", of_two.id)), "{lines:?}");
-    assert_eq!(lines[1], "searched the archive for subject \"of\" (with the right of chen@two.test)");
+    assert_eq!(
+        lines[1],
+        "searched the archive for subject \"of\" (with the right of chen@two.test)"
+    );
 
     // the stores go on, the audit log does not
     site.node.stop_group(GroupId::DOMAIN).await.unwrap();

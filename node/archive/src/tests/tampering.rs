@@ -19,7 +19,8 @@ async fn sealed() -> Site {
         let from = if number == 2 { "news@far.test" } else { "pal@far.test" };
         site.receive_at(number, (from, ANNA), &text(&format!("number {number}"))).await;
     }
-    let news = Retention { address: Some("news@far.test".into()), days: Some(1), ..Retention::default() };
+    let news =
+        Retention { address: Some("news@far.test".into()), days: Some(1), ..Retention::default() };
     site.keep(vec![news]).await;
     assert_eq!(site.keep_up(2).await, 1);
     assert_eq!(site.problems().await, [""; 0]);
@@ -36,8 +37,13 @@ impl Site {
     fn rewrite(&self, record: &Record) {
         let (bytes, db) = (record.encode().unwrap(), self.database(1));
         let body = format!("(SELECT body FROM items WHERE {RECORDS} AND uid = {})", record.number);
-        db.execute(&format!("UPDATE small_bodies SET bytes = ? WHERE body = {body}"), [&bytes]).unwrap();
-        db.execute(&format!("UPDATE bodies SET hash = ? WHERE id = {body}"), params![hash(&bytes).0]).unwrap();
+        db.execute(&format!("UPDATE small_bodies SET bytes = ? WHERE body = {body}"), [&bytes])
+            .unwrap();
+        db.execute(
+            &format!("UPDATE bodies SET hash = ? WHERE id = {body}"),
+            params![hash(&bytes).0],
+        )
+        .unwrap();
     }
 }
 
@@ -45,24 +51,41 @@ impl Site {
 async fn rows_that_are_removed_or_changed_are_found() {
     let site = sealed().await;
     let spoil = |folder| {
-        format!("UPDATE small_bodies SET bytes = CAST(bytes || 'x' AS BLOB) WHERE body = (SELECT body FROM items WHERE {folder} AND uid = 4)")
+        format!(
+            "UPDATE small_bodies SET bytes = CAST(bytes || 'x' AS BLOB) WHERE body = (SELECT body FROM items WHERE {folder} AND uid = 4)"
+        )
     };
     let db = site.database(1);
     db.execute_batch("CREATE TEMP TABLE i AS SELECT * FROM items; CREATE TEMP TABLE s AS SELECT * FROM small_bodies").unwrap();
     for (sql, problem) in [
-        (format!("DELETE FROM items WHERE {RECORDS} AND uid = 4"), "record 3 was changed, or one behind it"),
-        (format!("DELETE FROM items WHERE {RECORDS} AND uid = 3"), "record 1 was changed, or one behind it"),
+        (
+            format!("DELETE FROM items WHERE {RECORDS} AND uid = 4"),
+            "record 3 was changed, or one behind it",
+        ),
+        (
+            format!("DELETE FROM items WHERE {RECORDS} AND uid = 3"),
+            "record 1 was changed, or one behind it",
+        ),
         (format!("DELETE FROM items WHERE {RECORDS} AND uid = 1"), "at its beginning"),
-        (format!("DELETE FROM items WHERE {RECORDS} AND uid = 7"), "the seal at record 7 is broken"),
+        (
+            format!("DELETE FROM items WHERE {RECORDS} AND uid = 7"),
+            "the seal at record 7 is broken",
+        ),
         (format!("DELETE FROM items WHERE {MESSAGES} AND uid = 3"), "message 3 was removed"),
-        (format!("UPDATE items SET body = 1 WHERE {MESSAGES} AND uid = 5"), "message 5 was removed or replaced"),
+        (
+            format!("UPDATE items SET body = 1 WHERE {MESSAGES} AND uid = 5"),
+            "message 5 was removed or replaced",
+        ),
         (spoil(RECORDS), "record 4 was changed"),
         (spoil(MESSAGES), "message 4 was changed"),
     ] {
         assert_eq!(db.execute(&sql, []), Ok(1), "{sql}");
         let problems = site.problems().await;
         assert!(problems.len() == 1 && problems[0].contains(problem), "{sql}: {problems:?}");
-        db.execute_batch("REPLACE INTO items SELECT * FROM i; REPLACE INTO small_bodies SELECT * FROM s").unwrap();
+        db.execute_batch(
+            "REPLACE INTO items SELECT * FROM i; REPLACE INTO small_bodies SELECT * FROM s",
+        )
+        .unwrap();
     }
     assert_eq!(site.problems().await, [""; 0]);
     let volume = site.volumes().await[0].id;
@@ -91,7 +114,10 @@ async fn a_chain_that_is_written_anew_breaks_its_seal_and_is_left_as_it_is() {
     site.receive(3, ANNA, "newer").await;
     assert_eq!(site.keep_up(9).await, 0);
     let after = Sealing::of(&site.archive.directory, volume);
-    assert!(after.seal.as_ref() == Some(&seal) && after.problem.contains("seal at record 7"), "{after:?}");
+    assert!(
+        after.seal.as_ref() == Some(&seal) && after.problem.contains("seal at record 7"),
+        "{after:?}"
+    );
     assert!(site.audit().await[0].contains("is broken"));
     assert_eq!(site.problems().await, [after.problem]);
 
@@ -106,9 +132,17 @@ async fn a_chain_that_is_written_anew_breaks_its_seal_and_is_left_as_it_is() {
 async fn an_erasure_that_retention_has_not_announced_is_found() {
     let site = sealed().await;
     let (volume, row) = (site.volumes().await[0], site.row(4).await);
-    let gaps = vec![Gap { previous: row.record.unwrap().previous, link: row.stored.link, count: 1 }];
-    let erase = |number| ArchiveChange::Erase { volume: volume.id, numbers: vec![number], gaps: gaps.clone() };
-    assert!(site.archive.change(&volume, erase(6)).await.is_err(), "the record of an erasure stays");
+    let gaps =
+        vec![Gap { previous: row.record.unwrap().previous, link: row.stored.link, count: 1 }];
+    let erase = |number| ArchiveChange::Erase {
+        volume: volume.id,
+        numbers: vec![number],
+        gaps: gaps.clone(),
+    };
+    assert!(
+        site.archive.change(&volume, erase(6)).await.is_err(),
+        "the record of an erasure stays"
+    );
     site.archive.change(&volume, erase(4)).await.unwrap();
     assert_eq!(site.problems().await, ["2 messages were erased, only 1 by retention"]);
     site.end().await;

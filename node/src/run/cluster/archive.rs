@@ -57,7 +57,12 @@ pub(super) fn lost_with(directory: &Directory, node: u64) -> Vec<String> {
     let is_used = posthouse_archive::archives(directory) || !Sealing::all(directory).is_empty();
     let alone = directory.stores().into_iter().filter(|store| is_used && store.replicas == [node]);
     alone
-        .map(|store| format!("what store {} has of the archive would be lost: it has no other replica", store.id.0))
+        .map(|store| {
+            format!(
+                "what store {} has of the archive would be lost: it has no other replica",
+                store.id.0
+            )
+        })
         .collect()
 }
 

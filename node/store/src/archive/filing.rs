@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Entry;
 use crate::{
-    Call, DeliveryId, LocalRecipient, Locate, MailboxId, ObjectChange, RelayRecipient, Request,
-    SubmissionChange,
+    Actor, Call, DeliveryId, LocalRecipient, Locate, MailboxId, ObjectChange, RelayRecipient,
+    Request, SubmissionChange,
 };
 
 /// Where a recipient leads.
@@ -86,7 +86,7 @@ impl Intake {
                 _ if !locate.archives() => return,
                 Self::From(provenance) => provenance,
                 Self::Own => {
-                    own = provenance(local, relay);
+                    own = provenance(&call.request, local, relay);
                     &own
                 }
             };
@@ -140,6 +140,7 @@ impl Intake {
 }
 
 fn provenance(
+    request: &Request,
     local: &mut dyn Iterator<Item = &LocalRecipient>,
     relay: &[RelayRecipient],
 ) -> Provenance {
@@ -148,5 +149,11 @@ fn provenance(
         reached: vec![Reached::Mailbox(to.mailbox)],
     });
     let relay = relay.iter().map(|to| Addressed { address: to.address.clone(), reached: vec![] });
-    Provenance { recipients: local.chain(relay).collect(), ..Provenance::default() }
+    let recipients = local.chain(relay).collect();
+    // an invitation is of whoever changes the event
+    let by = matches!(request, Request::ChangeObjects { .. }).then(Actor::present);
+    match by.and_then(|by| Some((by.account?, by.address.parse().ok()))) {
+        Some((account, client)) => Provenance { client, signed_on: vec![account], recipients },
+        None => Provenance { recipients, ..Provenance::default() },
+    }
 }

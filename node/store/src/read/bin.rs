@@ -170,6 +170,7 @@ pub(crate) fn chores(
 ) -> rusqlite::Result<Vec<(i64, MailboxId, Chores)>> {
     let sql = "SELECT id, uuid FROM mailboxes WHERE id > ?
                AND uuid NOT IN (SELECT id FROM arrivals) AND uuid NOT IN (SELECT id FROM departures)
+               AND substr(uuid, 1, 7) <> CAST('archive' AS BLOB)
                ORDER BY id LIMIT ?";
     let mailboxes: Vec<(i64, [u8; 16])> = cached(db, sql)?
         .query_map([after, limit], |row| Ok((row.get(0)?, row.get(1)?)))?
