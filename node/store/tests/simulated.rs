@@ -18,10 +18,10 @@ use posthouse_cluster::sim::{MINUTES, SEED, seeds};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
-#[path = "simulated/bin.rs"]
-mod bin;
 #[path = "simulated/archive.rs"]
 mod archive;
+#[path = "simulated/bin.rs"]
+mod bin;
 #[path = "simulated/clients.rs"]
 mod clients;
 #[path = "simulated/cluster.rs"]
