@@ -39,7 +39,7 @@ impl Port for StorePort {
         if matches!(request, Request::Keywords { .. }) && stores.level() < Request::FOLDERS_LEVEL {
             return Ok(Response::Keywords(Vec::new()));
         }
-        if request.is_act() {
+        if request.is_change() {
             return Box::pin(self.act(request, None)).await;
         }
         stores.request(request).await
