@@ -8,7 +8,8 @@ use posthouse_tests::{
 };
 use serde_json::{Value, json};
 
-const HEADERS: &[&str] = &["Content-Type: application/json", "User-Agent: Browser/7"];
+const HEADERS: &[&str] =
+    &["Content-Type: application/json", "User-Agent: Browser/7", "X-Posthouse-Request: 1"];
 
 fn imap(node: &TestNode, user: &str) -> Result<Imap> {
     let mut imap = Imap::sign_on(node.port("imaps"), &node.ca(), user, PASSWORD)?;
@@ -209,7 +210,7 @@ fn what_any_program_deletes_is_traced_and_comes_back() -> Result<()> {
     let hold = api(&admin, "archive/holds", Some(hold))?["id"].clone();
     assert!(refusal(&erase)?.contains("a hold covers"));
     let path = format!("/api/v1/archive/holds/{}", hold.as_str().context("no id")?);
-    ensure!(admin.send("DELETE", &path, &[], "")?.status < 300);
+    ensure!(admin.send("DELETE", &path, HEADERS, "")?.status < 300);
     assert!(refusal(&erase[..5])?.contains("--yes"));
     assert_eq!(node.json(erase)?["items"], 1);
 
