@@ -105,7 +105,7 @@ async fn the_whole_domain_comes_back_from_any_point_with_bin_trail_and_kept_mail
         parts.stores.emails(anna, Among::All).of_items(inbox, vec![3]).await.unwrap().value;
     put_event(parts, anna, "a", "Dinner\\, late").await;
     remove(parts, anna, 2, 2).await;
-    ask(parts, Request::DeleteFolder { mailbox: anna, name: "Old".into() }).await;
+    ask(parts, Request::RemoveFolder { mailbox: anna, name: "Old".into() }).await;
     let kept = KeptMailbox { name: "ben".into(), ..KeptMailbox::default() };
     parts.directory.change(actor(), kept.remove_user(AccountId(ben.0))).await.unwrap();
     let (second, then, rows) = (world.back_up().await, live(parts).await, trail(parts, anna).await);
