@@ -124,8 +124,8 @@ export async function signOn(page, url, name, password) {
 
 /** The pages of the administration by the areas of its menu. */
 const AREAS = {
-  "People": ["Users", "Groups", "Aliases", "Contacts", "Rooms and equipment", "Shared mailboxes", "Public folders", "Address book"],
-  "Mail": ["Domains", "DNS records", "Where is my message?", "Check an address", "Queue", "Junk and viruses", "Sending", "Limits", "Figures"],
+  "People": ["Users", "Groups", "Aliases", "Contacts", "Rooms and equipment", "Shared mailboxes", "Public folders", "Kept mailboxes", "Address book"],
+  "Mail": ["Domains", "DNS records", "Where is my message?", "Check an address", "Queue", "Junk and viruses", "Sending", "Limits", "Bin and clean-out", "Figures"],
   "Archive": ["Rules and holds", "Volumes"],
   "Webmail": ["Appearance", "Sessions and pictures"],
   "Sign-on": ["Directories", "Membership", "Kerberos", "Passwords", "Client certificates", "Service accounts", "Access rules", "Failed sign-ons"],

@@ -366,7 +366,7 @@ test("folders are made, renamed, moved, shared, emptied and removed", async () =
 
   await link("Projects, 1 unread").waitFor();
   await menuOf("Projects", "Remove");
-  await dialog().getByText("1 message is deleted for good.").waitFor();
+  await dialog().getByText("1 message is deleted.").waitFor();
   await anna.button("Remove").click();
   await link("Projects").waitFor({ state: "detached" });
   await link("Trash").click();
@@ -376,7 +376,7 @@ test("folders are made, renamed, moved, shared, emptied and removed", async () =
   await until(async () => (await anna.folder("trash")).totalEmails === 0);
 });
 
-test("deleting for good spares what was moved meanwhile", async () => {
+test("emptying the trash spares what was moved meanwhile", async () => {
   const inbox = { [(await anna.folder("inbox")).id]: true };
   const [early, late, lost] = await anna.put("trash", { subject: "Saved early" }, { subject: "Saved late" }, { subject: "Not saved" });
   await anna.visit("trash");

@@ -301,6 +301,11 @@ fn mail_is_read_sorted_and_found_in_the_webmail() -> Result<()> {
 }
 
 #[test]
+fn deleted_items_and_kept_mailboxes_come_back_in_the_browser() -> Result<()> {
+    in_the_webmail("keeping.test.js")
+}
+
+#[test]
 fn mail_is_written_in_the_webmail_and_no_draft_is_lost() -> Result<()> {
     in_the_webmail("webmail-compose.test.js")
 }

@@ -26,6 +26,7 @@ export const AREAS: Area[] = [
     { to: "/resources", label: "Rooms and equipment", needs: "seeAccounts" },
     { to: "/shared-mailboxes", label: "Shared mailboxes", needs: "seeAccounts" },
     { to: "/public-folders", label: "Public folders", needs: "seeAccounts" },
+    { to: "/kept", label: "Kept mailboxes", needs: "seeAccounts" },
     { to: "/address-book", label: "Address book", needs: "read" },
   ] },
   { label: "Mail", tabs: [
@@ -37,6 +38,7 @@ export const AREAS: Area[] = [
     { to: "/filter", label: "Junk and viruses", needs: "read" },
     { to: "/sending", label: "Sending", needs: "full" },
     { to: "/limits", label: "Limits", needs: "read" },
+    { to: "/keeping", label: "Bin and clean-out", needs: "seeAccounts" },
     { to: "/figures", label: "Figures", needs: "read" },
   ] },
   { label: "Archive", tabs: [

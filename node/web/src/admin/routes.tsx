@@ -23,6 +23,8 @@ import { FiguresPage } from "./pages/figures";
 import { FilterPage } from "./pages/filter";
 import { GroupsPage } from "./pages/groups";
 import { JoinPage } from "./pages/join";
+import { KeepingPage } from "./pages/keeping";
+import { KeptPage } from "./pages/kept/kept";
 import { KerberosPage } from "./pages/kerberos";
 import { LogPage } from "./pages/log";
 import { MessagesPage } from "./pages/messages";
@@ -62,6 +64,8 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/resources", component: ResourcesPage }),
   createRoute({ getParentRoute: () => shell, path: "/shared-mailboxes", component: SharedMailboxesPage }),
   createRoute({ getParentRoute: () => shell, path: "/public-folders", component: PublicFoldersPage }),
+  createRoute({ getParentRoute: () => shell, path: "/kept", component: KeptPage }),
+  createRoute({ getParentRoute: () => shell, path: "/keeping", component: KeepingPage }),
   createRoute({ getParentRoute: () => shell, path: "/sharing", component: SharingPage }),
   createRoute({ getParentRoute: () => shell, path: "/domains", component: DomainsPage }),
   createRoute({ getParentRoute: () => shell, path: "/check", component: CheckPage }),

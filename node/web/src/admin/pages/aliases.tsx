@@ -1,4 +1,4 @@
-import { Stack, Textarea } from "@mantine/core";
+import { Badge, Stack, Textarea } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
@@ -8,6 +8,7 @@ import { AccountFields, AccountsPage, accountForm, accountInput, newAccount } fr
 import { fieldError } from "../../shared/parts/feedback";
 import { Editor } from "../../shared/parts/editor";
 import { RemoveButton } from "../../shared/parts/remove";
+import { DeadTargets } from "../parts/dead-targets";
 import { useFound } from "../parts/found";
 import { useRights } from "../../shared/session";
 
@@ -23,12 +24,17 @@ export function AliasesPage() {
       load={(query) => api("get", "/aliases", { query })}
       columns={[
         { title: "Alias", cell: (alias) => alias.mail, by: "mail" },
-        { title: "Delivers to", cell: (alias) => alias.targets.join(", "), by: "targets" },
+        { title: "Delivers to", cell: (alias) => <Targets alias={alias} />, by: "targets" },
         { title: "Description", cell: (alias) => alias.description || "—", by: "description" },
       ]}
       editor={(opened, close) => <Loader id={opened.id} close={close} />}
     />
   );
+}
+
+function Targets({ alias: { targets, dead_targets: dead } }: { alias: Alias }) {
+  const warning = dead.some((one) => one.removed) ? "names a removed user" : "names an address that nobody has";
+  return <>{targets.join(", ")} {dead.length > 0 && <Badge color="gray" variant="light" tt="none">{warning}</Badge>}</>;
 }
 
 function Loader({ id, close }: { id?: string; close: () => void }) {
@@ -65,6 +71,7 @@ function AliasEditor({ before, close }: { before?: Alias; close: () => void }) {
         <Textarea label="Delivers to" description="One in each line: names in the same domain, or full addresses anywhere." required
           value={targets} readOnly={readOnly} autosize minRows={2} onChange={(e) => setTargets(e.currentTarget.value)}
           error={fieldError(save.error, "targets")} autoCapitalize="none" spellCheck={false} />
+        {before && <DeadTargets targets={before.dead_targets} />}
       </Stack>
     </Editor>
   );

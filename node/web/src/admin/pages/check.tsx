@@ -5,6 +5,7 @@ import { type FormEvent, useState } from "react";
 import { api, type Schemas } from "../../shared/api/client";
 import { ProblemAlert } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
+import { DeadTargets } from "../parts/dead-targets";
 
 export function CheckPage() {
   const [address, setAddress] = useState("");
@@ -37,6 +38,7 @@ function Outcome({ found }: { found: Schemas["ResolutionView"] }) {
   return (
     <Stack role="status">
       <Alert color={color} variant="light" title={title}>{found.limit}</Alert>
+      <DeadTargets targets={found.removed_users} />
       {found.targets.length > 0 && (
         <Paper withBorder p="md">
           <Title order={2} size="h5" mb="xs">It goes to</Title>

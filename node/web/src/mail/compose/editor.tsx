@@ -254,7 +254,7 @@ export function Editor({ writing, isInFront, show, done }: { writing: Writing; i
           <Tool icon="trash" label={t("Discard")} disabled={isSending} onClick={() => {
             const run = () => [discard(writing), done()];
             const isFinal = draft.pieces.some(({ key }) => !writing.bytes.has(key)) && !!draft.emailId;
-            if (isFinal) setQuestion({ text: t("The draft and its attachments are removed for good."), yes: t("Discard"), run });
+            if (isFinal) setQuestion({ text: t("The draft and its attachments are deleted."), yes: t("Discard"), run });
             else run();
           }} />
         </div>

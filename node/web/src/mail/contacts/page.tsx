@@ -10,6 +10,7 @@ import { type Folder, useFolders } from "../groupware/folders";
 import { focusSearch, Frame, Search } from "../groupware/frame";
 import { AskToRemove, Failure, Nothing, usePath, usePhone } from "../groupware/parts";
 import { changing, destroy, FRESH, getOne, useFresh } from "../groupware/records";
+import { Recoverable } from "../recoverable";
 import { Tool } from "../shell/icon";
 import { useKeys } from "../shell/keys";
 import { CardView } from "./card";
@@ -74,7 +75,7 @@ export default function ContactsPage() {
       {open?.what === "editor" && <CardEditor card={open.card} book={open.book} books={books ?? []} onClose={close} onSaved={(to, saved) => { close(); go([to.key, saved]); }} />}
       {open?.what === "remove" && (
         <AskToRemove title={t("Delete “{name}”?", { name: nameOfCard(open.card) })} remove={() => remove(open.book, open.card)} onClose={close}>
-          {open.card.kind === "group" && t("Its members stay among the contacts.")} {t("This cannot be undone.")}
+          {open.card.kind === "group" && t("Its members stay among the contacts.")} <Recoverable />
         </AskToRemove>
       )}
     </Frame>

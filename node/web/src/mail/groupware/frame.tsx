@@ -5,6 +5,7 @@ import { createContext, lazy, type ReactNode, Suspense, useContext, useState } f
 
 import { t } from "../../shared/language";
 import { ownAccount } from "../jmap/session";
+import { Recoverable } from "../recoverable";
 import { Icon, Tool } from "../shell/icon";
 import { changeFolder, colours, type Folder, type FolderType, keyOf } from "./folders";
 import { AskToRemove, Dialog, Form, FormEnd, tinted, useAction } from "./parts";
@@ -82,7 +83,7 @@ export function Frame({ type, folders = [], choice, add, side, bar, children }: 
       {asked?.what === "edit" && <FolderEditor type={type} folder={asked.folder} count={folders.length} onMade={choice?.choose} onClose={close} />}
       {asked?.what === "remove" && (
         <AskToRemove title={t("Delete “{name}”?", { name: asked.folder.title })} remove={() => remove(asked.folder)} onClose={close}>
-          {words.loss} {t("This cannot be undone.")}
+          {words.loss} <Recoverable />
         </AskToRemove>
       )}
       {asked?.what === "share" && <Suspense><Sharing type={type} folder={asked.folder} onClose={close} /></Suspense>}

@@ -1,4 +1,4 @@
-// What can be done to messages. All of it shows at once, and all but deleting for good can be undone.
+// What can be done to messages. All of it shows at once, and all but deleting from the trash can be undone.
 import { plural, t } from "../../shared/language";
 import { call, type Got, type Queried, set, type SetAnswer, whole } from "../jmap/client";
 import { complain, notify } from "../notices";
@@ -106,7 +106,7 @@ export function toggleStar(account: Account, emails: Email[]) {
   return star({ account, emails: has ? emails : emails.slice(-1) }, !has);
 }
 
-export const destroy = (target: Target) => apply(target, { destroy: true }, (n) => plural(n, "{n} message deleted for good", "{n} messages deleted for good"));
+export const destroy = (target: Target) => apply(target, { destroy: true }, (n) => plural(n, "{n} message deleted", "{n} messages deleted"));
 
 const movedTo = (folder: Folder) => (n: number) => plural(n, "{n} message moved to {folder}", "{n} messages moved to {folder}", { folder: folderName(folder) });
 

@@ -13,6 +13,7 @@ import { forget, loss } from "../shell/sign-off";
 import { GeneralPage } from "./general";
 
 const IdentitiesPage = lazy(() => import("../compose/identities"));
+const RecoverPage = lazy(() => import("./recover"));
 const WaitingPage = lazy(() => import("../compose/waiting"));
 
 const PARTS = [
@@ -21,6 +22,7 @@ const PARTS = [
   { path: "/settings/waiting", label: t("Waiting messages"), page: <WaitingPage /> },
   { path: "/settings/rules", label: t("Rules and out of office"), page: <SortingPage /> },
   { path: "/settings/sharing", label: t("Shared mail and deputies"), page: <SharingPage /> },
+  { path: "/settings/recover", label: t("Recover deleted items"), page: <RecoverPage /> },
   { path: "/settings/account", label: t("Your account"), page: <AccountPage signedOff={forget} loss={loss} /> },
 ];
 

@@ -112,6 +112,196 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/archive/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** All that a search finds, with envelopes and hashes. The audit log gets the question first, and at the end the fingerprint. */
+        get: operations["export_archive"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/archive/holds": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the holds. */
+        get: operations["list_holds"];
+        put?: never;
+        /** Places a hold: retention, clean-out and the bin erase nothing of what it covers. */
+        post: operations["place_hold"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/archive/holds/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Lifts a hold. What has had its time is erased within hours. */
+        delete: operations["lift_hold"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/archive/messages": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Searches the archive. Each search is in the audit log. */
+        get: operations["search_archive"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/archive/messages/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Envelope and text of an archived message. That it was read is in the audit log. */
+        get: operations["open_archived"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/archive/messages/{id}/file": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** An archived message as it was accepted. That it was read is in the audit log. */
+        get: operations["take_archived"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/archive/rules": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** What is archived, and for how long. */
+        get: operations["get_archive_rules"];
+        /** Replaces all rules. Retention holds for mail that is there already, too. */
+        put: operations["put_archive_rules"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/archive/searchers": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists who may search the archive. */
+        get: operations["list_searchers"];
+        put?: never;
+        /** Lets a user search, read and export the archive. */
+        post: operations["grant_search"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/archive/searchers/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Takes the right to search back. */
+        delete: operations["revoke_search"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/archive/volumes": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the volumes of the archive, the newest first. */
+        get: operations["list_volumes"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/archive/volumes/{id}/check": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Checks a part of a volume: its chain and seals first, then its messages. */
+        get: operations["check_volume"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/audit": {
         parameters: {
             query?: never;
@@ -123,6 +313,111 @@ export interface paths {
         get: operations["list_audit"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/backup-plans": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** All plans for backups, and how they have fared. */
+        get: operations["list_backup_plans"];
+        put?: never;
+        /** Makes a plan. Its place is tried; where backups lie already, the passphrase must be theirs, and they can be restored. */
+        post: operations["create_backup_plan"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/backup-plans/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** One plan, with what it is doing. */
+        get: operations["get_backup_plan"];
+        /** Changes a plan. To pause it, or to give it another place, stops what it is doing. */
+        put: operations["change_backup_plan"];
+        post?: never;
+        /** Removes a plan. Its backups stay at their place, and the passphrase opens them. */
+        delete: operations["remove_backup_plan"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/backup-plans/{id}/points": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The restore points that the place of a plan has. */
+        get: operations["list_restore_points"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/backup-plans/{id}/rehearsals": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Asks that the newest point be restored on trial and compared. It is over when `asked` of the plan no longer names it. */
+        post: operations["rehearse_backup_plan"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/backup-plans/{id}/runs": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Asks for a backup now. It is over when `asked` of the plan no longer names it. */
+        post: operations["run_backup_plan"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/backup-plans/{id}/take-over": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Lets this cluster write to the place from now on, instead of the one that did. */
+        post: operations["take_backup_plan_over"];
         delete?: never;
         options?: never;
         head?: never;
@@ -158,6 +453,24 @@ export interface paths {
         get: operations["take_backup"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/clean-out": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** What the last clean-out has done. */
+        get: operations["last_clean_out"];
+        put?: never;
+        /** Lets a clean-out begin within seconds, whenever the last one was. */
+        post: operations["begin_clean_out"];
         delete?: never;
         options?: never;
         head?: never;
@@ -586,6 +899,44 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/domains/{id}/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * All mailboxes of a domain, the kept ones too, as a ZIP file. Refused if one is that of an administrator above the caller. The audit
+         *     log says who took it.
+         */
+        get: operations["export_domain"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/domains/{id}/keeping": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** How long mail stays in a domain. */
+        get: operations["get_domain_keeping"];
+        /** Says how long mail stays in a domain. */
+        put: operations["put_domain_keeping"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/domains/{id}/leaver-mail": {
         parameters: {
             query?: never;
@@ -764,6 +1115,164 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/keeping": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** How long mail stays in all domains that say nothing else. */
+        get: operations["get_keeping"];
+        /** Says how long mail stays in all domains that say nothing else. */
+        put: operations["put_keeping"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/kept-mailboxes": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the mailboxes of removed users, 200 at a time. */
+        get: operations["list_kept"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/kept-mailboxes/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** One kept mailbox. */
+        get: operations["get_kept"];
+        put?: never;
+        post?: never;
+        /** Erases a kept mailbox for good, with its bin. Refused under a hold. */
+        delete: operations["erase_kept"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/kept-mailboxes/{id}/folders": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The folders of mail of a kept mailbox. Stands in the audit log. */
+        get: operations["kept_folders"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/kept-mailboxes/{id}/folders/{folder}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Messages of a folder of a kept mailbox, 50 at a time; `search` looks at subject, sender and recipients. Stands in the audit log. */
+        get: operations["kept_messages"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/kept-mailboxes/{id}/folders/{folder}/{uid}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** One message of a kept mailbox as text. Stands in the audit log. */
+        get: operations["kept_message"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/kept-mailboxes/{id}/folders/{folder}/{uid}/file": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The same as a file, with its attachments. */
+        get: operations["kept_file"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/kept-mailboxes/{id}/give": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Gives a kept mailbox to a user, as a folder with all folders below it. It leaves the list when all messages are there; asked again
+         *     before that, the other user gets what is left. Refused under a hold.
+         */
+        post: operations["give_kept"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/kept-mailboxes/{id}/user": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Makes a local user who has the kept mailbox as it is, with its folders, calendars and contacts. */
+        post: operations["revive_kept"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/keytab": {
         parameters: {
             query?: never;
@@ -834,6 +1343,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/mailboxes/{id}/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The mailbox of a user, a room or the public folders, or one that is kept, as a ZIP file. The audit log says who took it. */
+        get: operations["export_mailbox"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/messages": {
         parameters: {
             query?: never;
@@ -879,6 +1405,197 @@ export interface paths {
         put?: never;
         /** Says that a message was judged wrongly: the domains of its recipients learn from its words. */
         post: operations["correct_message"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/migrations": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** All moves from other servers. */
+        get: operations["list_migrations"];
+        put?: never;
+        /** Makes a move. Nothing is fetched until a run is asked for. */
+        post: operations["add_migration"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/migrations/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** One move. */
+        get: operations["get_migration"];
+        /** Changes a move. */
+        put: operations["change_migration"];
+        post?: never;
+        /** Removes a move with its passwords and reports. What has come stays. */
+        delete: operations["remove_migration"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/migrations/{id}/finish": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Ends a move: its passwords go, its reports stay, and mail of all its people is delivered here. */
+        post: operations["finish_migration"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/migrations/{id}/found": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Who has files at the places of a move. IMAP does not tell who has a mailbox. */
+        get: operations["find_movers"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/migrations/{id}/people": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Who moves, and how far each of them is. */
+        get: operations["list_movers"];
+        put?: never;
+        /** Adds people to a move, or changes their names and passwords at the old server. */
+        post: operations["add_movers"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/migrations/{id}/people/{user}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Takes somebody out of a move. What has come stays. */
+        delete: operations["remove_mover"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/migrations/{id}/people/{user}/report": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The folders of somebody's last run, and what did not come. It names subjects, so asking is in the audit log. */
+        get: operations["mover_report"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/migrations/{id}/runs": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Asks for one run. The people are shown as waiting or working until it is over. */
+        post: operations["run_movers"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/migrations/{id}/start": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** From now on, who is not switched is brought up to date again and again. */
+        post: operations["start_migration"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/migrations/{id}/stop": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Ends all runs. The next one goes on from there. */
+        post: operations["stop_migration"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/migrations/{id}/switch": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** These people work here from now on: their mail is delivered here, and they get their last run. */
+        post: operations["switch_movers"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1355,6 +2072,57 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/session/bin": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** What was deleted in the caller's mailbox. */
+        get: operations["own_bin"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/bin/folders": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The folders that something was deleted from in the caller's mailbox. */
+        get: operations["own_bin_folders"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/bin/recover": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Gets things back from the bin of the caller's mailbox; 409 `mailbox_full` if not all fit. Asking again does no harm. */
+        post: operations["own_bin_recover"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/session/calendars": {
         parameters: {
             query?: never;
@@ -1519,6 +2287,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/session/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The caller's mail, calendars and contacts as a ZIP file. The audit log says so. */
+        get: operations["export_own_mailbox"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/session/failures": {
         parameters: {
             query?: never;
@@ -1582,6 +2367,23 @@ export interface paths {
         post?: never;
         /** Somebody no longer sees a folder of the caller. */
         delete: operations["unshare_own_folder"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/keeping": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** How long the own mail stays. */
+        get: operations["own_keeping"];
+        put?: never;
+        post?: never;
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -1744,6 +2546,23 @@ export interface paths {
         put?: never;
         /** Turns the caller's second factor off, with password and code. */
         post: operations["remove_own_totp"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/trail": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Who moved or deleted messages in the caller's mailbox. */
+        get: operations["own_trail"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -2370,6 +3189,74 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/users/{id}/bin": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** What was deleted in a mailbox. The audit log says who looked. */
+        get: operations["user_bin"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/bin/erase": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Erases things from the bin of a mailbox for good; 409 `held` while a hold covers it. */
+        post: operations["user_bin_erase"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/bin/folders": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The folders that something was deleted from in a mailbox. */
+        get: operations["user_bin_folders"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/bin/recover": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Gets things back from the bin of a mailbox; 409 `mailbox_full` if not all fit. Asking again does no harm. */
+        post: operations["user_bin_recover"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/users/{id}/calendars": {
         parameters: {
             query?: never;
@@ -2601,6 +3488,24 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/users/{id}/keeping": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** How long the mail of a user stays. */
+        get: operations["get_user_keeping"];
+        /** Says how long the mail of a user stays. Each value counts before that of the domain. */
+        put: operations["put_user_keeping"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/users/{id}/leaver-mail": {
         parameters: {
             query?: never;
@@ -2736,6 +3641,23 @@ export interface paths {
         post?: never;
         /** Turns a user's second factor off: the telephone is lost, and the recovery codes, too. */
         delete: operations["remove_totp"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/trail": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Who moved or deleted messages in a mailbox. The audit log says who looked. */
+        get: operations["user_trail"];
+        put?: never;
+        post?: never;
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -2932,6 +3854,8 @@ export interface components {
         };
         /** @description An alias. */
         AliasView: components["schemas"]["AccountView"] & {
+            /** @description Those of them that nobody has, such as users who were removed. */
+            dead_targets: components["schemas"]["DeadTarget"][];
             /** @description Where mail goes: full addresses, or names in the domain of the alias. */
             targets: string[];
         };
@@ -3066,6 +3990,146 @@ export interface components {
             /** @description Where it leads: `https://`, `http://`, `mailto:` or `tel:`. */
             url: string;
         };
+        /** @description What a part of a check has found. */
+        ArchiveCheck: {
+            /**
+             * Format: int64
+             * @description Messages that retention has erased.
+             */
+            erased: number;
+            /**
+             * Format: int32
+             * @description Messages that were read and are unchanged.
+             */
+            messages: number;
+            /**
+             * Format: int32
+             * @description The check goes on behind this record.
+             */
+            next?: number | null;
+            /** @description What is wrong. */
+            problems: string[];
+        };
+        /** @description A page of what was found. */
+        ArchiveFound: {
+            /**
+             * Format: int32
+             * @description Records that were passed over because they are not what they were.
+             */
+            damaged: number;
+            /** @description The newest first. */
+            items: components["schemas"]["ArchivedMessage"][];
+            /** @description Where the next page begins. */
+            next?: string | null;
+        };
+        /** @description How long some mail stays. What is left out does not matter. */
+        ArchiveRetention: {
+            /** @description Mail from or to this address. */
+            address?: string | null;
+            /**
+             * Format: int32
+             * @description 1 to 36,500; none: for ever.
+             */
+            days?: number | null;
+            /** @description `in`, `out`, `internal` or `relayed`. */
+            direction?: string | null;
+            /** @description Mail of this domain. */
+            domain?: string | null;
+        };
+        /** @description What is archived, and for how long. */
+        ArchiveRules: {
+            /** @description The longest one that fits counts. Mail that none fits stays for ever. */
+            retention: components["schemas"]["ArchiveRetention"][];
+            /** @description What is archived; without any, nothing is. */
+            scopes: components["schemas"]["ArchiveScope"][];
+        };
+        /** @description What is archived of a domain. */
+        ArchiveScope: {
+            /** @description Of `in`, `out`, `internal` and `relayed`. */
+            directions: string[];
+            /** @description Its name; none: all that have no scope of their own. */
+            domain?: string | null;
+        };
+        /** @description A record that is never erased, and stands for all before it. */
+        ArchiveSeal: {
+            /** @description Its BLAKE3 hash. */
+            hash: string;
+            /**
+             * Format: int32
+             * @description Its number.
+             */
+            number: number;
+        };
+        /** @description The mail that one store has accepted in one month. */
+        ArchiveVolume: {
+            /**
+             * Format: int64
+             * @description Sum of their sizes. Bytes that a mailbox of the same store has too are stored once.
+             */
+            bytes: number;
+            /**
+             * Format: int64
+             * @description Messages that retention has erased.
+             */
+            erased: number;
+            /** @description Its id, as the audit log has it. */
+            id: string;
+            /**
+             * Format: int32
+             * @description Messages in it.
+             */
+            messages: number;
+            /** @description Such as `2026-12`. */
+            month: string;
+            /** @description What was found wrong when it was to be sealed. */
+            problem: string;
+            seal?: components["schemas"]["ArchiveSeal"] | null;
+            /**
+             * Format: int64
+             * @description Where it is; none if it was sealed and no store has it.
+             */
+            store?: number | null;
+        };
+        /** @description A message in the archive, with its envelope. */
+        ArchivedMessage: {
+            /**
+             * Format: int64
+             * @description When it was accepted, in milliseconds since the Unix epoch.
+             */
+            at: number;
+            /** @description The address in From. */
+            author: string;
+            /** @description BLAKE3 hash of the message, as it was taken when it was accepted. */
+            blake3: string;
+            /** @description From where it came; none if this program has made it. */
+            client?: string | null;
+            /** @description Its id in the history of messages. */
+            delivery: string;
+            /** @description Of `in`, `out`, `internal` and `relayed`. */
+            directions: string[];
+            /** @description Its volume and its number there. */
+            id: string;
+            /** @description The recipients of the envelope, hidden ones too. */
+            recipients: components["schemas"]["ArchivedRecipient"][];
+            /** @description The sender of the envelope; empty for reports. */
+            sender: string;
+            /** @description The account that has sent it, then who was signed on if that is somebody else. */
+            signed_on: string[];
+            /**
+             * Format: int32
+             * @description In bytes.
+             */
+            size: number;
+            /** @description The beginning of its subject. */
+            subject: string;
+        };
+        /** @description A recipient of an archived message. */
+        ArchivedRecipient: {
+            /** @description As it was given. */
+            address: string;
+            /** @description Whom it led to. */
+            reached: string[];
+        };
         /** @description A line of the audit log. */
         AuditLine: {
             /**
@@ -3144,10 +4208,379 @@ export interface components {
         BackupInput: {
             /** @description Opens the backup. It is kept nowhere: without it the backup is worth nothing. */
             passphrase: string;
+            /**
+             * Format: uuid
+             * @description With `point`: the file is made of a restore point of this plan instead of the present.
+             */
+            plan?: string | null;
+            /**
+             * Format: int64
+             * @description That point.
+             */
+            point?: number | null;
+        };
+        /**
+         * @description What a plan does.
+         * @enum {string}
+         */
+        BackupJob: "backup" | "rehearsal";
+        /** @description A plan, and how it has fared. */
+        BackupPlan: {
+            /** @description What somebody has asked for and is not over yet. */
+            asked: components["schemas"]["BackupJob"][];
+            /** @description Another cluster writes to the place: this one only reads, until the plan is taken over. */
+            foreign: boolean;
+            /**
+             * Format: uuid
+             * @description Its id.
+             */
+            id: string;
+            last?: components["schemas"]["BackupRun"] | null;
+            last_good?: components["schemas"]["RestorePoint"] | null;
+            /** @description Where its backups go. */
+            location: components["schemas"]["PlaceLocation"];
+            /** @description What it is called. */
+            name: string;
+            /**
+             * Format: int64
+             * @description When it runs next, in milliseconds since 1970; may have passed.
+             */
+            next?: number | null;
+            /** @description It runs only when somebody asks. */
+            paused: boolean;
+            /** @description The same in one line. */
+            place: string;
+            progress?: components["schemas"]["BackupProgress"] | null;
+            rehearsal?: components["schemas"]["BackupRehearsal"] | null;
+            /**
+             * Format: int32
+             * @description Days between rehearsals; 0: only when somebody asks.
+             */
+            rehearsal_days: number;
+            /** @description Which restore points stay. */
+            retention: components["schemas"]["BackupRetention"];
+            /** @description When it runs. */
+            timetable: components["schemas"]["BackupTimetable"];
+            /** @description What needs attention. */
+            troubles: components["schemas"]["BackupTrouble"][];
+            /** @description The time zone of that. */
+            zone: string;
+        };
+        /** @description A plan as it is to be. */
+        BackupPlanInput: {
+            /** @description Where its backups go. */
+            location: components["schemas"]["PlaceLocation"];
+            /** @description What it is called. */
+            name: string;
+            /**
+             * @description Opens the backups when all nodes are lost; it is kept nowhere. A new plan needs one: where backups lie already, theirs. For a
+             *     plan that is there, it replaces the one before.
+             */
+            passphrase?: string | null;
+            /** @description It runs only when somebody asks. */
+            paused?: boolean;
+            /**
+             * Format: int32
+             * @description After so many days the newest point is restored on trial; 0: only when somebody asks.
+             */
+            rehearsal_days?: number;
+            /** @description Which restore points stay. */
+            retention?: components["schemas"]["BackupRetention"];
+            /** @description Password of the share, or secret key of S3. Left out: as before, if the place is the same. */
+            secret?: string | null;
+            /** @description When it runs. */
+            timetable?: components["schemas"]["BackupTimetable"];
+        };
+        /** @description All plans. */
+        BackupPlans: {
+            /** @description By name. */
+            items: components["schemas"]["BackupPlan"][];
+        };
+        /** @description How far a job is. */
+        BackupProgress: {
+            /**
+             * Format: int64
+             * @description When it was begun, in milliseconds since 1970.
+             */
+            began: number;
+            /**
+             * Format: int64
+             * @description Bytes of messages that were read.
+             */
+            bytes: number;
+            /**
+             * Format: int64
+             * @description Mailboxes that are done.
+             */
+            done: number;
+            /** @description Which. */
+            job: components["schemas"]["BackupJob"];
+            /**
+             * Format: int64
+             * @description All mailboxes.
+             */
+            mailboxes: number;
+            /** @description What it is doing, in words. */
+            step: string;
+        };
+        /** @description What came of a rehearsal. */
+        BackupRehearsal: {
+            /**
+             * Format: int64
+             * @description When it was begun, in milliseconds since 1970.
+             */
+            began: number;
+            /**
+             * Format: int64
+             * @description Bytes of those.
+             */
+            bytes: number;
+            /** @description Files that are missing or damaged; the first 20. */
+            damaged: string[];
+            /** @description What did not come back; the first 20. */
+            differences: string[];
+            /**
+             * Format: int64
+             * @description When it ended.
+             */
+            ended: number;
+            /** @description Why it did not come to its end. */
+            error?: string | null;
+            /**
+             * Format: int64
+             * @description Mailboxes that were restored.
+             */
+            mailboxes: number;
+            /**
+             * Format: int64
+             * @description Messages that came back with their flags and hashes.
+             */
+            messages: number;
+            /** @description Whether everything came back as it was saved, and every file is whole. */
+            passed: boolean;
+            point?: components["schemas"]["RestorePoint"] | null;
+        };
+        /** @description Which restore points stay. Only days, weeks and months that have one count: while no backups are made, none goes. */
+        BackupRetention: {
+            /**
+             * Format: int32
+             * @description All of so many days.
+             */
+            days: number;
+            /**
+             * Format: int32
+             * @description The last one of each of so many months.
+             */
+            months: number;
+            /**
+             * Format: int32
+             * @description The last one of each of so many weeks.
+             */
+            weeks: number;
+        };
+        /** @description What came of a run. */
+        BackupRun: {
+            /**
+             * Format: int64
+             * @description When it was begun, in milliseconds since 1970.
+             */
+            began: number;
+            /** @description Files at the place that were missing or damaged; the first 20. The new point does not lack what they had. */
+            damaged: string[];
+            /**
+             * Format: int64
+             * @description When it ended.
+             */
+            ended: number;
+            /** @description Why it made none. */
+            error?: string | null;
+            /** @description Older points that rely on files that are gone. */
+            lacking: number[];
+            /** @description What could not be read from stores; the first 20. */
+            missed: string[];
+            point?: components["schemas"]["RestorePoint"] | null;
+            /**
+             * Format: int64
+             * @description Questions to stores.
+             */
+            questions: number;
+            /**
+             * Format: int64
+             * @description Bytes of messages that were read from stores.
+             */
+            read: number;
+            /**
+             * Format: int64
+             * @description Points whose time was over.
+             */
+            removed: number;
+            /**
+             * Format: int64
+             * @description Bytes that were sent, and read back.
+             */
+            sent: number;
+            /**
+             * Format: int64
+             * @description Bytes of all restore points at the place afterwards.
+             */
+            stored: number;
+            /** @description Why old points or files could not be removed. */
+            untidy?: string | null;
         };
         /** @description What is known of backups. */
         BackupStatus: {
             last?: components["schemas"]["LastBackup"] | null;
+        };
+        /** @description When a plan runs, by the time zone of the node. */
+        BackupTimetable: {
+            /** @description At which time, such as `01:00`. */
+            time: string;
+            /** @description On which days: 1 is Monday, 7 is Sunday. */
+            weekdays: number[];
+        };
+        /** @description Something about a plan that needs attention. */
+        BackupTrouble: {
+            /** @description Whether mail is without a backup that it should have. */
+            grave: boolean;
+            /** @description Stays the same as long as it is the same trouble: administrators get one message for each. */
+            key: string;
+            /** @description What it is. */
+            message: string;
+            /** @description What to do. */
+            remedy: string;
+            /** @description A few words for a subject. */
+            title: string;
+        };
+        /** @description Which items: those of which all that is given is true. One of `items`, `folder`, `since` and `all` is needed. */
+        BinChoice: {
+            /** @description Everything. */
+            all?: boolean;
+            /** @description From the folder with this name or title, and from deleted ones below it. */
+            folder?: string | null;
+            /** @description These ids, up to 1000. What is in the bin no more is passed over. */
+            items?: string[] | null;
+            /**
+             * Format: int64
+             * @description Deleted then or later.
+             */
+            since?: number | null;
+            /**
+             * @description For a recovery: not where they were. Messages go into the folder of this name, which is made if need be; events and contacts
+             *     into the calendar or address book with this title, if there is one.
+             */
+            to?: string | null;
+        };
+        /** @description The folders that a bin has something of, by name. */
+        BinFolderList: {
+            /**
+             * Format: int32
+             * @description For how many days things are kept; 0: not at all.
+             */
+            days: number;
+            /** @description The folders. */
+            items: components["schemas"]["BinFolderView"][];
+        };
+        /** @description What a bin has of one folder. */
+        BinFolderView: {
+            /**
+             * Format: int64
+             * @description Their size.
+             */
+            bytes: number;
+            /**
+             * Format: int64
+             * @description When the last one was deleted.
+             */
+            deleted: number;
+            /** @description The folder. */
+            folder: components["schemas"]["BinOrigin"];
+            /**
+             * Format: int64
+             * @description How many items.
+             */
+            items: number;
+        };
+        /** @description Something that was deleted. */
+        BinItem: {
+            /**
+             * Format: int64
+             * @description When it was deleted.
+             */
+            deleted: number;
+            /** @description By whom: an address, or what the server did by itself. */
+            deleted_by: string;
+            /** @description Where it was. */
+            folder: components["schemas"]["BinOrigin"];
+            /** @description For `items` in a recovery. */
+            id: string;
+            /** @description Of a message. */
+            message_id: string;
+            /**
+             * Format: int64
+             * @description When a message came, or an object was stored last.
+             */
+            received: number;
+            /** @description There is something newer in its place. */
+            replaced: boolean;
+            /** @description Of a message. */
+            sender: string;
+            /**
+             * Format: int32
+             * @description In bytes.
+             */
+            size: number;
+            /** @description Subject of a message, title of an event, name of a contact. */
+            subject: string;
+            /**
+             * Format: int64
+             * @description When its time is over.
+             */
+            until: number;
+        };
+        /** @description A page of a bin, what was deleted last first. */
+        BinItemList: {
+            /**
+             * Format: int32
+             * @description For how many days things are kept; 0: not at all.
+             */
+            days: number;
+            /** @description A search may give few or none and still go on. */
+            items: components["schemas"]["BinItem"][];
+            /** @description There may be more: ask with this as `after`. */
+            next?: string | null;
+        };
+        /**
+         * @description What a folder has.
+         * @enum {string}
+         */
+        BinKind: "mail" | "calendar" | "tasks" | "notes" | "contacts";
+        /** @description The folder that something was deleted from. */
+        BinOrigin: {
+            /** @description It was deleted itself, and is made anew when something comes back. */
+            gone: boolean;
+            /** @description What it has. */
+            kind: components["schemas"]["BinKind"];
+            /** @description For `folder` in a search or a recovery. */
+            name: string;
+            /** @description What people call it. */
+            title: string;
+        };
+        /** @description What has left a bin. */
+        BinOutcome: {
+            /** @description The folders that they are in now, up to 20. */
+            folders: string[];
+            /**
+             * Format: int64
+             * @description Events or contacts that stay in the bin: their folder has another version by now. They can go `to` another one.
+             */
+            in_the_way: number;
+            /**
+             * Format: int64
+             * @description How many items.
+             */
+            items: number;
+            /** @description There are too many for one request: send the same again. */
+            more: boolean;
         };
         /** @description A room or a thing that the caller may book. */
         BookableView: {
@@ -3264,6 +4697,80 @@ export interface components {
             filter: string;
             /** @description Its name. */
             name: string;
+        };
+        /** @description A folder that would lose messages. */
+        CleanOutLine: {
+            /**
+             * Format: int32
+             * @description The rule that holds for it.
+             */
+            days: number;
+            /** @description Its full name. */
+            folder: string;
+            /**
+             * Format: int64
+             * @description Messages that would go.
+             */
+            messages: number;
+            /** @description Whose. */
+            user: string;
+        };
+        /** @description What would be cleaned out now. */
+        CleanOutPreview: {
+            /** @description The 20 folders that would lose most. */
+            folders: components["schemas"]["CleanOutLine"][];
+            /**
+             * Format: int64
+             * @description Messages that are as old, and stay because of a hold.
+             */
+            held: number;
+            /**
+             * Format: int64
+             * @description Mailboxes that would lose something.
+             */
+            mailboxes: number;
+            /**
+             * Format: int64
+             * @description Messages, in the mailboxes that were looked at.
+             */
+            messages: number;
+            /**
+             * Format: int64
+             * @description Mailboxes that were not looked at: their store does not answer, or there was no time.
+             */
+            not_seen: number;
+        };
+        /** @description What a run has done. */
+        CleanOutRun: {
+            /**
+             * @description Whether somebody has asked for the next one, and it has not ended yet.
+             * @default false
+             */
+            asked: boolean;
+            /**
+             * Format: int64
+             * @description When it began, in milliseconds since the Unix epoch; 0 if there was none.
+             * @default 0
+             */
+            at: number;
+            /**
+             * Format: int64
+             * @description Mailboxes that it did not get through. The next run takes them again.
+             * @default 0
+             */
+            failed: number;
+            /**
+             * Format: int64
+             * @description Empty folders that it removed.
+             * @default 0
+             */
+            folders: number;
+            /**
+             * Format: int64
+             * @description Messages that it deleted.
+             * @default 0
+             */
+            messages: number;
         };
         /** @description Certificates with which programs sign on. */
         ClientCertificates: {
@@ -3709,6 +5216,23 @@ export interface components {
             /** @description Whether a second factor is asked for on the pages. */
             totp: boolean;
         };
+        /** @description An address of ours that nobody has. */
+        DeadTarget: {
+            /** @description The address. */
+            address: string;
+            /**
+             * Format: uuid
+             * @description The kept mailbox of the user who had it.
+             */
+            kept_mailbox?: string | null;
+            /**
+             * Format: int64
+             * @description When that user was removed, in milliseconds since the Unix epoch.
+             */
+            removed?: number | null;
+            /** @description What is known of it, in words. */
+            why: string;
+        };
         /**
          * @description What a rule does.
          * @enum {string}
@@ -3939,6 +5463,22 @@ export interface components {
             /** @description `ok`, `warning` or `failed`. */
             verdict: string;
         };
+        /** @description Somebody who has files at a place. */
+        FoundOwner: {
+            /** @description The name there. */
+            login: string;
+            /** @description Their folders and files. */
+            paths: string[];
+            /** @description The user here who has this name or address. */
+            user?: string | null;
+        };
+        /** @description Who has files at the places of a move. */
+        FoundOwners: {
+            /** @description By name. */
+            items: components["schemas"]["FoundOwner"][];
+            /** @description What could not be looked at. */
+            problems: string[];
+        };
         /** @description A group with its members. */
         GroupDetail: components["schemas"]["GroupView"] & {
             /** @description Direct members, as far as the caller sees them. */
@@ -3978,6 +5518,54 @@ export interface components {
             /** @description Whether that was decided here. If not, it is what the directory says that the group comes from, or everybody. */
             senders_decided_here: boolean;
         };
+        /** @description A hold to be placed. */
+        HoldInput: {
+            /** @description An address here or outside, or `*` for everybody. That of a user or a kept mailbox holds all of the person's mail. */
+            address: string;
+            /**
+             * Format: int64
+             * @description Mail before this time.
+             */
+            before?: number | null;
+            /** @description Why. */
+            reason: string;
+            /**
+             * Format: int64
+             * @description Mail from this time on, in milliseconds since the Unix epoch.
+             */
+            since?: number | null;
+        };
+        /** @description Mail that must not be erased. */
+        HoldView: {
+            /** @description Whose mail; none: everybody's. */
+            address?: string | null;
+            /**
+             * Format: int64
+             * @description When.
+             */
+            at: number;
+            /**
+             * Format: int64
+             * @description Mail before this time.
+             */
+            before?: number | null;
+            /** @description Who has placed it. */
+            by: string;
+            /**
+             * Format: uuid
+             * @description Its id.
+             */
+            id: string;
+            /** @description Whether a mailbox is held too. */
+            mailbox: boolean;
+            /** @description Why. */
+            reason: string;
+            /**
+             * Format: int64
+             * @description Mail from this time on, in milliseconds since the Unix epoch.
+             */
+            since?: number | null;
+        };
         /**
          * @description How a text is compared, never minding case.
          * @enum {string}
@@ -3994,6 +5582,8 @@ export interface components {
             generate_passwords?: boolean;
             /** @description Lines of the file whose users are made, at most 100 at a time; empty: none are, it is only checked. */
             make?: number[];
+            /** @description Make the groups that the column Groups names and that are not there. They get lines of their own, behind the last. */
+            make_groups?: boolean | null;
             /**
              * Format: uuid
              * @description Template for them.
@@ -4003,11 +5593,15 @@ export interface components {
              * @description The text of the file; `POST /users/import/text` makes it of one that is not UTF-8. The first line names the columns: Name
              *     (needed), Password, FullName, Description, MailAddress, Groups, and GivenName, Surname, Title, Department, Company, Office,
              *     Phone, Mobile, Fax, HomePhone, PostalAddress. Names that exports of other mail servers have for them are known too.
+             *     It may also be a table of groups (with Members) or of aliases (with Target), Kerio's `users.cfg`, what Zimbra's `zmprov` prints,
+             *     a passwd-file, or `aliases` or `virtual` of Postfix.
              */
             text: string;
         };
         /** @description What a table holds. */
         ImportReport: {
+            /** @description What stands out, one sentence each. */
+            notes: string[];
             /** @description The lines; only those that were to be made, if some were. */
             rows: components["schemas"]["ImportRow"][];
             /** @description Columns that are not known and not read. */
@@ -4017,7 +5611,9 @@ export interface components {
         ImportRow: {
             /** @description Name as it is shown. */
             display_name: string;
-            /** @description Line of the file, as a spreadsheet counts it. */
+            /** @description What it is. */
+            kind: components["schemas"]["RowKind"];
+            /** @description Line of a table of users, as a spreadsheet counts it; of other files, a number. Lines are to be made in this order. */
             line: number;
             /** @description Login name; with its domain if that is not the one of the others. */
             name: string;
@@ -4109,6 +5705,167 @@ export interface components {
             trusts: string[];
             /** @description What the administrator should know. */
             warnings: string[];
+        };
+        /** @description How long mail stays, in days. What is missing is as it is set further up; 0 switches it off. */
+        KeepingRules: {
+            /**
+             * Format: int32
+             * @description The same for all folders of mail without a rule of their own: at least 30.
+             * @default null
+             */
+            all: number | null;
+            /**
+             * Format: int32
+             * @description How long what was deleted can be got back: at most 365, 30 if nothing is set. Not for single users.
+             * @default null
+             */
+            bin: number | null;
+            /**
+             * @description The same for folders by their full names, such as `Lists/News`.
+             * @default {}
+             */
+            folders: {
+                [key: string]: number;
+            };
+            /**
+             * Format: int32
+             * @description After how long messages leave Junk and the folders below it.
+             * @default null
+             */
+            junk: number | null;
+            /**
+             * Format: int32
+             * @description The same for Sent.
+             * @default null
+             */
+            sent: number | null;
+            /**
+             * Format: int32
+             * @description The same for Trash.
+             * @default null
+             */
+            trash: number | null;
+        };
+        /** @description How long mail stays. */
+        KeepingView: {
+            /** @description What holds where nothing is set here. */
+            inherited: components["schemas"]["KeepingRules"];
+            preview?: components["schemas"]["CleanOutPreview"] | null;
+            /** @description What is set here. */
+            set: components["schemas"]["KeepingRules"];
+        };
+        /** @description A folder of mail. */
+        KeptFolder: {
+            /**
+             * Format: int64
+             * @description Their size.
+             */
+            bytes: number;
+            /**
+             * Format: int64
+             * @description Its number.
+             */
+            id: number;
+            /**
+             * Format: int32
+             * @description Messages in it.
+             */
+            messages: number;
+            /** @description Its full name. */
+            name: string;
+        };
+        /** @description Who gets a kept mailbox. */
+        KeptHeir: {
+            /**
+             * Format: uuid
+             * @description The user.
+             */
+            mail_to: string;
+        };
+        /** @description A message to read. */
+        KeptLetter: components["schemas"]["KeptLine"] & {
+            /** @description Names of its attachments. */
+            attachments: string[];
+            /** @description Its text, without any markup; of a long one the beginning. */
+            text: string;
+        };
+        /** @description A message in a list. */
+        KeptLine: {
+            /**
+             * Format: int32
+             * @description Its size.
+             */
+            bytes: number;
+            /** @description Who wrote it. */
+            from: string;
+            /**
+             * Format: int64
+             * @description When it came, in milliseconds since the Unix epoch.
+             */
+            received: number;
+            /** @description Subject. */
+            subject: string;
+            /** @description To whom. */
+            to: string;
+            /**
+             * Format: int32
+             * @description Its number in the folder.
+             */
+            uid: number;
+        };
+        /** @description Some messages of a folder, those that came last first. */
+        KeptLines: {
+            /** @description At most 50. */
+            items: components["schemas"]["KeptLine"][];
+            /**
+             * Format: int64
+             * @description How many there are in all.
+             */
+            total: number;
+        };
+        /** @description A page of kept mailboxes, of those who were removed last first. */
+        KeptPage: {
+            /** @description The page. */
+            items: components["schemas"]["KeptView"][];
+            /** @description How many there are in all. */
+            total: number;
+        };
+        /** @description The mailbox of a user who was removed. */
+        KeptView: {
+            /**
+             * Format: int64
+             * @description Their size.
+             */
+            bytes?: number | null;
+            /** @description The full name. */
+            display_name: string;
+            /**
+             * Format: uuid
+             * @description The domain, if it is known.
+             */
+            domain?: string | null;
+            /** @description Whether a hold keeps it from being erased or given to another user. */
+            held: boolean;
+            /**
+             * Format: uuid
+             * @description The id that the user had.
+             */
+            id: string;
+            /** @description The address that the user had. Where `removed` is missing, what the messages suggest, or else the id. */
+            mail: string;
+            /**
+             * Format: int64
+             * @description Items in it; missing while its store does not answer.
+             */
+            messages?: number | null;
+            /** @description The name in the domain; empty if it is not known. */
+            name: string;
+            /**
+             * Format: int64
+             * @description When the user was removed, in milliseconds since the Unix epoch; missing for a mailbox that was found in a store.
+             */
+            removed?: number | null;
+            successor?: components["schemas"]["SuccessorView"] | null;
         };
         /** @description Who makes keys, and for which hosts. Deliberately without Debug. */
         KeysInput: components["schemas"]["AdministratorInput"] & {
@@ -4590,6 +6347,317 @@ export interface components {
              */
             text: string;
         };
+        /**
+         * @description What is going on for somebody.
+         * @enum {string}
+         */
+        MigrationActivity: "none" | "waiting" | "working" | "done" | "failed" | "stopped";
+        /** @description So much. */
+        MigrationAmount: {
+            /**
+             * Format: int64
+             * @description Their bytes.
+             * @default 0
+             */
+            bytes: number;
+            /**
+             * Format: int64
+             * @description Messages.
+             * @default 0
+             */
+            messages: number;
+            /**
+             * Format: int64
+             * @description Events, tasks, notes and contacts. A file of them counts as one until it is read.
+             * @default 0
+             */
+            objects: number;
+        };
+        /** @description A folder there, and what becomes of it. */
+        MigrationFolder: {
+            /** @description What it has. */
+            found: components["schemas"]["MigrationAmount"];
+            /** @description Its name here. */
+            here: string;
+            /** @description What of it had not come when the run began. */
+            new: components["schemas"]["MigrationAmount"];
+            /** @description Its name there. */
+            there: string;
+        };
+        /** @description A move to be made or changed. */
+        MigrationInput: {
+            /** @description For each origin the password of its administrator, or the secret of its place. `null` keeps the one of the same address. */
+            passwords?: (string | null)[];
+            /** @description What is chosen. */
+            settings: components["schemas"]["MigrationSettings"];
+        };
+        /**
+         * @description What a run does.
+         * @enum {string}
+         */
+        MigrationJob: "survey" | "rehearsal" | "copy";
+        /** @description All moves. */
+        MigrationList: {
+            /** @description The oldest first. */
+            items: components["schemas"]["MigrationPlan"][];
+        };
+        /** @description A server, or files. */
+        MigrationOrigin: {
+            /** @description SHA-256 of a certificate that is trusted whoever has signed it. */
+            fingerprint?: string | null;
+            /** @description Name or address. */
+            host: string;
+            /** @enum {string} */
+            kind: "imap";
+            /**
+             * Format: int32
+             * @description Usually 993 with `tls`, else 143.
+             */
+            port: number;
+            /** @description How the line is protected. */
+            security?: components["schemas"]["MigrationSecurity"];
+            /** @description Whose password opens the mailboxes. */
+            sign_on?: components["schemas"]["MigrationSignOn"];
+        } | {
+            /** @description Who signs on for everybody; the URLs must name the person then. Without one, each person's own password is used. */
+            administrator?: string | null;
+            /** @description SHA-256 of a certificate that is trusted whoever has signed it. */
+            fingerprint?: string | null;
+            /** @enum {string} */
+            kind: "dav";
+            /**
+             * @description The server, or where a person's collections are; 4 at most. `{name}` stands for the person's name there, `{local}` and
+             *     `{domain}` for its parts.
+             */
+            urls: string[];
+        } | {
+            /** @enum {string} */
+            kind: "files";
+            /** @description Where they lie. The origin's password is its secret. */
+            place: components["schemas"]["PlaceLocation"];
+        };
+        /** @description Somebody who moves. */
+        MigrationPerson: {
+            /**
+             * Format: uuid
+             * @description The user here.
+             */
+            account: string;
+            /** @description Whether a password of their own is kept. */
+            has_password: boolean;
+            /** @description The name there. */
+            login: string;
+            /** @description What the runs did. */
+            progress: components["schemas"]["MigrationProgress"];
+            /** @description How far they are. */
+            stage: components["schemas"]["MigrationStage"];
+        };
+        /** @description A move. */
+        MigrationPlan: {
+            /** @description For each origin, whether the password of its administrator is there. */
+            has_passwords: boolean[];
+            /**
+             * Format: uuid
+             * @description Its id.
+             */
+            id: string;
+            /** @description What was chosen. */
+            settings: components["schemas"]["MigrationSettings"];
+            /** @description What it does. */
+            state: components["schemas"]["MigrationState"];
+        };
+        /** @description The run that is under way for somebody, or the last one. */
+        MigrationProgress: {
+            /**
+             * @description What is going on.
+             * @default none
+             */
+            activity: components["schemas"]["MigrationActivity"];
+            /**
+             * Format: int64
+             * @description When it began, in milliseconds since the Unix epoch.
+             * @default null
+             */
+            began: number | null;
+            /**
+             * @description What the run has stored.
+             * @default {
+             *       "bytes": 0,
+             *       "messages": 0,
+             *       "objects": 0
+             *     }
+             */
+            brought: components["schemas"]["MigrationAmount"];
+            /**
+             * Format: int64
+             * @description When the last run that copied came to its end.
+             * @default null
+             */
+            copied: number | null;
+            /**
+             * @description What of that the run has dealt with: at its end, all.
+             * @default {
+             *       "bytes": 0,
+             *       "messages": 0,
+             *       "objects": 0
+             *     }
+             */
+            done: components["schemas"]["MigrationAmount"];
+            /**
+             * Format: int64
+             * @description When it ended.
+             * @default null
+             */
+            ended: number | null;
+            /**
+             * @description Why the run ended early.
+             * @default null
+             */
+            failure: string | null;
+            /**
+             * Format: int64
+             * @description Folders there.
+             * @default 0
+             */
+            folders: number;
+            /**
+             * Format: int64
+             * @description Changes, moves and deletions there that it has followed.
+             * @default 0
+             */
+            followed: number;
+            /**
+             * @description What is there.
+             * @default {
+             *       "bytes": 0,
+             *       "messages": 0,
+             *       "objects": 0
+             *     }
+             */
+            found: components["schemas"]["MigrationAmount"];
+            /**
+             * @description What the run does.
+             * @default survey
+             */
+            job: components["schemas"]["MigrationJob"];
+            /**
+             * @description What of it had not come when the run began.
+             * @default {
+             *       "bytes": 0,
+             *       "messages": 0,
+             *       "objects": 0
+             *     }
+             */
+            new: components["schemas"]["MigrationAmount"];
+            /**
+             * Format: int64
+             * @description Things that did not come, or would not.
+             * @default 0
+             */
+            problems: number;
+            /**
+             * Format: int64
+             * @description Of a rehearsal: seconds that fetching all that is new would take.
+             * @default null
+             */
+            seconds: number | null;
+        };
+        /** @description Something that did not come, or not as it was. */
+        MigrationRemark: {
+            /** @description The folder there; may be empty. */
+            folder: string;
+            /** @description Whether something did not come. Each run tries it again. */
+            is_missing: boolean;
+            /** @description What it is about. */
+            what: string;
+            /** @description What is the matter, and what can be done. */
+            why: string;
+        };
+        /** @description Of somebody's last run. */
+        MigrationReport: {
+            /** @description The folders. */
+            folders: components["schemas"]["MigrationFolder"][];
+            /** @description What the run did. */
+            job: components["schemas"]["MigrationJob"];
+            /**
+             * Format: int64
+             * @description So many more there were.
+             */
+            more: number;
+            /** @description The first 5,000 remarks. */
+            remarks: components["schemas"]["MigrationRemark"][];
+        };
+        /**
+         * @description How the line to an IMAP server is protected.
+         * @enum {string}
+         */
+        MigrationSecurity: "tls" | "starttls" | "none";
+        /** @description What can be chosen of a move. */
+        MigrationSettings: {
+            /**
+             * Format: int32
+             * @description So many people at a time, 1 to 32.
+             */
+            at_once?: number;
+            /**
+             * Format: int32
+             * @description Minutes from the end of a person's run to the next one.
+             */
+            every_minutes?: number;
+            /** @description For people. */
+            name: string;
+            /**
+             * Format: int64
+             * @description The node that does the work: the one that has the files. Without one, the node that leads.
+             */
+            node?: number | null;
+            /** @description Where mail, calendars and contacts are: 8 at most. */
+            origins: components["schemas"]["MigrationOrigin"][];
+            /** @description Whether mail for who is not switched goes on to the other server of their domain. */
+            shares_domain?: boolean;
+        };
+        /** @description Whose password opens the mailboxes of an IMAP server. */
+        MigrationSignOn: {
+            /** @enum {string} */
+            by: "own";
+        } | {
+            /** @enum {string} */
+            by: "administrator";
+            /** @description The administrator. */
+            name: string;
+        } | {
+            /** @enum {string} */
+            by: "master";
+            /** @description The master user. */
+            name: string;
+            /** @description Between the two names, usually `*`. */
+            separator: string;
+        } | {
+            /** @enum {string} */
+            by: "exchange";
+            /** @description `DOMAIN/administrator`. */
+            name: string;
+        } | {
+            /** @enum {string} */
+            by: "kerio";
+        } | {
+            /** @enum {string} */
+            by: "microsoft";
+            /** @description Id of the application. */
+            client: string;
+            /** @description Id of the tenant. */
+            tenant: string;
+        };
+        /**
+         * @description Where somebody works.
+         * @enum {string}
+         */
+        MigrationStage: "before" | "switching" | "switched";
+        /**
+         * @description What a move does without being asked.
+         * @enum {string}
+         */
+        MigrationState: "prepared" | "running" | "stopped" | "finished";
         /** @description A client that could not connect. */
         MisfitView: {
             /** @description Where it came from. */
@@ -4670,6 +6738,72 @@ export interface components {
              * @description To this store.
              */
             to: number;
+        };
+        /** @description Somebody who moves. */
+        Mover: components["schemas"]["MigrationPerson"] & {
+            /** @description The address here. */
+            address: string;
+            /**
+             * Format: uuid
+             * @description The domain here.
+             */
+            domain: string;
+            /** @description Whether mail that comes here is passed on to the old server. */
+            mail_goes_there: boolean;
+            /** @description The name that is shown. */
+            name: string;
+        };
+        /** @description Somebody who is to move. */
+        MoverInput: {
+            /** @description The name there; left out: as it is, or the address here. */
+            login?: string;
+            /** @description The own password there; left out: as it is; empty: none. */
+            password?: string | null;
+            /** @description The user here: id, name or address. */
+            user: string;
+        };
+        /** @description The people of a move. */
+        MoverList: {
+            /** @description By address. */
+            items: components["schemas"]["Mover"][];
+        };
+        /** @description People to be added, or changed. */
+        MoversInput: {
+            /**
+             * Format: uuid
+             * @description Also all users of this domain.
+             */
+            domain?: string | null;
+            /** @description One by one. */
+            people?: components["schemas"]["MoverInput"][];
+            /** @description Whether the old server knows those of `domain` by their names alone, and not by their addresses. */
+            short_names?: boolean;
+        };
+        /** @description A run to be made. */
+        MoversRun: {
+            /** @description What it does. */
+            job: components["schemas"]["MigrationJob"];
+            /** @description For whom; left out: for all. */
+            users?: string[] | null;
+        };
+        /** @description Who is switched. With neither `users` nor `domain`: all. */
+        MoversSwitch: {
+            /**
+             * @description Back to the old server.
+             * @default false
+             */
+            back: boolean;
+            /**
+             * Format: uuid
+             * @description All of this domain.
+             * @default null
+             */
+            domain: string | null;
+            /**
+             * @description These.
+             * @default null
+             */
+            users: string[] | null;
         };
         /** @description Whether a new password is asked for at the next sign-on. */
         MustChange: {
@@ -4809,6 +6943,15 @@ export interface components {
             size?: number | null;
             /** @description Its version; empty until all of it is here and its signature was found good. */
             version: string;
+        };
+        /** @description An archived message for reading. */
+        OpenedMessage: {
+            /** @description Names of its attachments. */
+            attachments: string[];
+            /** @description Its envelope. */
+            envelope: components["schemas"]["ArchivedMessage"];
+            /** @description The beginning of its text; HTML as plain text. */
+            text: string;
         };
         /** @description An order to the cluster. */
         OrderInput: {
@@ -5029,6 +7172,77 @@ export interface components {
             id: string;
             /** @description The server. */
             server: components["schemas"]["RelayView"];
+        };
+        /** @description Where a place is. Holds no secret: the password of a share or the secret key of S3 is kept apart. */
+        PlaceLocation: {
+            /** @enum {string} */
+            kind: "folder";
+            /** @description Where the disk or share that it is on is mounted. While nothing is mounted there, the place is away. */
+            mount?: string | null;
+            /** @description Its whole path. */
+            path: string;
+        } | {
+            /** @description Name or address of the server. */
+            host: string;
+            /** @enum {string} */
+            kind: "smb";
+            /** @description A folder in it. */
+            path?: string;
+            /**
+             * Format: int32
+             * @description If not 445.
+             */
+            port?: number | null;
+            /** @description Name of the share. */
+            share: string;
+            /** @description `name`, `DOMAIN\name` or `name@domain`. */
+            user: string;
+        } | {
+            /** @description The path that it exports. */
+            export: string;
+            /**
+             * Format: int32
+             * @description As which group; 65534 if left out.
+             */
+            gid?: number | null;
+            /** @description Name or address of the server. */
+            host: string;
+            /** @enum {string} */
+            kind: "nfs";
+            /**
+             * Format: int32
+             * @description Port of its mount service, likewise.
+             */
+            mount_port?: number | null;
+            /** @description A folder in it. */
+            path?: string;
+            /**
+             * Format: int32
+             * @description Port of NFS, if the server's port mapper is not to be asked.
+             */
+            port?: number | null;
+            /**
+             * Format: int32
+             * @description As which user files are read and written; 65534 (nobody) if left out.
+             */
+            uid?: number | null;
+        } | {
+            /** @description The public half of the key. */
+            access_key: string;
+            /** @description Name of the bucket. It must exist. */
+            bucket: string;
+            /** @description `https://host[:port]`, without the bucket. */
+            endpoint: string;
+            /** @description SHA-256 of the certificate to trust, if no known authority vouches for it. */
+            fingerprint?: string | null;
+            /** @description Whether the bucket is asked as `bucket.host` rather than `host/bucket`. */
+            host_style?: boolean;
+            /** @enum {string} */
+            kind: "s3";
+            /** @description A folder in it. */
+            path?: string;
+            /** @description `us-east-1` if empty. */
+            region?: string;
         };
         /** @description Something that the cluster is about to do by itself. */
         PlannedAction: {
@@ -5314,6 +7528,8 @@ export interface components {
             limit?: string | null;
             /** @description Whether its domain is ours. */
             local_domain: boolean;
+            /** @description Addresses on the way that were those of removed users whose mailboxes are kept. */
+            removed_users: components["schemas"]["DeadTarget"][];
             /** @description How that came about, in order. */
             steps: components["schemas"]["StepView"][];
             /** @description Where the mail goes. */
@@ -5380,6 +7596,41 @@ export interface components {
              */
             window_days: number;
         };
+        /** @description A restore point in short. */
+        RestorePoint: {
+            /**
+             * Format: int64
+             * @description When it was begun, in milliseconds since 1970.
+             */
+            at: number;
+            /**
+             * Format: int64
+             * @description Bytes of those.
+             */
+            bytes: number;
+            /** @description Whether everything could be read. If not, some mailboxes are as in the point before, or lack a message. */
+            complete: boolean;
+            /**
+             * Format: int64
+             * @description Its number; a later one has a higher one.
+             */
+            id: number;
+            /**
+             * Format: int64
+             * @description Mailboxes in it.
+             */
+            mailboxes: number;
+            /**
+             * Format: int64
+             * @description Messages, events and contacts in them.
+             */
+            messages: number;
+        };
+        /** @description The restore points of a plan. */
+        RestorePoints: {
+            /** @description The newest first. */
+            items: components["schemas"]["RestorePoint"][];
+        };
         /** @description A release that starts now. */
         Reverted: {
             /** @description Its version. */
@@ -5419,6 +7670,11 @@ export interface components {
          */
         RoundState: "running" | "done" | "stopped";
         /**
+         * @description What a line is of.
+         * @enum {string}
+         */
+        RowKind: "user" | "group" | "alias";
+        /**
          * @description What becomes of a line.
          * @enum {string}
          */
@@ -5427,6 +7683,25 @@ export interface components {
         ScriptText: {
             /** @description Sieve (RFC 5228); empty: there is none. */
             text: string;
+        };
+        /** @description Who gets the right to search. */
+        SearcherInput: {
+            /** @description Only mail of these domains, by name; empty: of all. */
+            domains?: string[];
+            /** @description Login name or address. */
+            user: string;
+        };
+        /** @description Somebody who may search the archive. */
+        SearcherView: {
+            /** @description Only mail of these domains; empty: of all. */
+            domains: string[];
+            /**
+             * Format: uuid
+             * @description The user.
+             */
+            id: string;
+            /** @description Name and domain. */
+            user: string;
         };
         /** @description Addresses, domains with all below them, networks, and groups of networks (`@name`). */
         SenderList: {
@@ -5974,6 +8249,54 @@ export interface components {
             /** @description That it ends soon, in words; missing while there is time. */
             warning?: string | null;
         };
+        /**
+         * @description What was done.
+         * @enum {string}
+         */
+        TrailAction: "moved" | "deleted" | "replaced" | "recovered" | "folder_moved" | "folder_deleted" | "erased";
+        /** @description Who moved or deleted something. */
+        TrailLine: {
+            /** @description What. */
+            action: components["schemas"]["TrailAction"];
+            /** @description Where it was in the network. */
+            address: string;
+            /**
+             * Format: int64
+             * @description When.
+             */
+            at: number;
+            /** @description From which folder. */
+            from: string;
+            /**
+             * Format: int64
+             * @description How many items: 1 for a message.
+             */
+            items: number;
+            /** @description Of a message. */
+            message_id: string;
+            /** @description What the program calls itself, if it does. */
+            program: string;
+            /** @description `IMAP`, `POP3`, `DAV`, `JMAP` or `API`; empty for the server. */
+            protocol: string;
+            /** @description Of a message. */
+            sender: string;
+            /** @description Of a message. */
+            subject: string;
+            /** @description To which one. */
+            to?: string | null;
+            /** @description An address, or what the server did by itself. */
+            who: string;
+        };
+        /** @description Lines of the last 30 days, the last one first. */
+        TrailList: {
+            /** @description The lines. */
+            items: components["schemas"]["TrailLine"][];
+            /**
+             * Format: int64
+             * @description There are more: ask with this as `after`.
+             */
+            next?: number | null;
+        };
         /** @description An authority whose certificates say who somebody is. */
         TrustedAuthorityView: {
             /**
@@ -6320,6 +8643,8 @@ export interface components {
             public: boolean;
             /** @description What may be administered. */
             rights: components["schemas"]["RightsName"];
+            /** @description Whether the archive may be searched. */
+            searches_archive: boolean;
             /** @description Version of the program. */
             version: string;
         };
@@ -6720,6 +9045,471 @@ export interface operations {
             };
         };
     };
+    export_archive: {
+        parameters: {
+            query?: {
+                /** @description Accepted from this time on, in milliseconds since the Unix epoch. */
+                since?: number;
+                /** @description Accepted before this time. */
+                before?: number;
+                /** @description In the envelope, in From, or signed on. */
+                sender?: string;
+                /** @description As given or as reached, hidden ones too. */
+                recipient?: string;
+                /** @description Sender or recipient. */
+                person?: string;
+                /** @description In the subject. */
+                subject?: string;
+                /** @description Each of them in the text or the subject. */
+                words?: string;
+                /** @description `in`, `out`, `internal` or `relayed`. */
+                direction?: string;
+                /** @description Only for the command line of a node, which has no right of its own: a user who has it. */
+                by?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/zip": number[];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_holds: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HoldView"][];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    place_hold: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["HoldInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HoldView"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    lift_hold: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Lifted */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    search_archive: {
+        parameters: {
+            query?: {
+                /** @description Accepted from this time on, in milliseconds since the Unix epoch. */
+                since?: number;
+                /** @description Accepted before this time. */
+                before?: number;
+                /** @description In the envelope, in From, or signed on. */
+                sender?: string;
+                /** @description As given or as reached, hidden ones too. */
+                recipient?: string;
+                /** @description Sender or recipient. */
+                person?: string;
+                /** @description In the subject. */
+                subject?: string;
+                /** @description Each of them in the text or the subject. */
+                words?: string;
+                /** @description `in`, `out`, `internal` or `relayed`. */
+                direction?: string;
+                /** @description `next` of the page before. */
+                from?: string;
+                /** @description At most so many, up to 200; 50 if left out. */
+                limit?: number;
+                /** @description Only for the command line of a node, which has no right of its own: a user who has it. */
+                by?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ArchiveFound"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    open_archived: {
+        parameters: {
+            query?: {
+                /** @description Only for the command line of a node, which has no right of its own: a user who has it. */
+                by?: string;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OpenedMessage"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    take_archived: {
+        parameters: {
+            query?: {
+                /** @description Only for the command line of a node, which has no right of its own: a user who has it. */
+                by?: string;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": number[];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_archive_rules: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ArchiveRules"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_archive_rules: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ArchiveRules"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ArchiveRules"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_searchers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SearcherView"][];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    grant_search: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SearcherInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SearcherView"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    revoke_search: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Taken back */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_volumes: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ArchiveVolume"][];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    check_volume: {
+        parameters: {
+            query?: {
+                /** @description `next` of the part before; left out: the first part. */
+                after?: number;
+                /** @description A seal that was kept elsewhere and must still hold: the number of its record, a colon, its hash. */
+                seal?: string;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ArchiveCheck"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_audit: {
         parameters: {
             query?: {
@@ -6742,6 +9532,278 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["AuditLine"][];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_backup_plans: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupPlans"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    create_backup_plan: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BackupPlanInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupPlan"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_backup_plan: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupPlan"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    change_backup_plan: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BackupPlanInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupPlan"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_backup_plan: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_restore_points: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RestorePoints"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    rehearse_backup_plan: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupPlan"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    run_backup_plan: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupPlan"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    take_backup_plan_over: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupPlan"];
                 };
             };
             /** @description Not done; the problem says why and what to do. */
@@ -6832,6 +9894,62 @@ export interface operations {
                 };
                 content: {
                     "application/octet-stream": number[];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    last_clean_out: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CleanOutRun"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    begin_clean_out: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CleanOutRun"];
                 };
             };
             /** @description Not done; the problem says why and what to do. */
@@ -7941,6 +11059,108 @@ export interface operations {
             };
         };
     };
+    export_domain: {
+        parameters: {
+            query?: {
+                /** @description Of mail; mbox if missing. */
+                format?: "mbox" | "maildir";
+                /** @description Of the files; ZIP if missing. */
+                packing?: "zip" | "pieces";
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/zip": number[];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_domain_keeping: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeepingView"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_domain_keeping: {
+        parameters: {
+            query?: {
+                /** @description Save nothing, and say what the rules would clean out now. */
+                dry_run?: boolean;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["KeepingRules"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeepingView"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_domain_leaver_mail: {
         parameters: {
             query?: never;
@@ -8520,6 +11740,360 @@ export interface operations {
             };
         };
     };
+    get_keeping: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeepingView"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_keeping: {
+        parameters: {
+            query?: {
+                /** @description Save nothing, and say what the rules would clean out now. */
+                dry_run?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["KeepingRules"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeepingView"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_kept: {
+        parameters: {
+            query?: {
+                /** @description Only what has this in it. */
+                search?: string;
+                /** @description Skip so many. */
+                offset?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeptPage"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_kept: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeptView"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    erase_kept: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Erased */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    kept_folders: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeptFolder"][];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    kept_messages: {
+        parameters: {
+            query?: {
+                /** @description Only what has this in it. */
+                search?: string;
+                /** @description Skip so many. */
+                offset?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+                folder: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeptLines"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    kept_message: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                folder: number;
+                uid: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeptLetter"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    kept_file: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                folder: number;
+                uid: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The message */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": unknown;
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    give_kept: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["KeptHeir"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SuccessorView"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    revive_kept: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["UserInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserView"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_keytab: {
         parameters: {
             query?: never;
@@ -8705,6 +12279,41 @@ export interface operations {
             };
         };
     };
+    export_mailbox: {
+        parameters: {
+            query?: {
+                /** @description Of mail; mbox if missing. */
+                format?: "mbox" | "maildir";
+                /** @description Of the files; ZIP if missing. */
+                packing?: "zip" | "pieces";
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/zip": number[];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_messages: {
         parameters: {
             query?: {
@@ -8798,6 +12407,464 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Correction"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_migrations: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MigrationList"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    add_migration: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MigrationInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MigrationPlan"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_migration: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MigrationPlan"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    change_migration: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MigrationInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MigrationPlan"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_migration: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    finish_migration: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    find_movers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FoundOwners"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_movers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MoverList"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    add_movers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MoversInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MoverList"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_mover: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                user: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    mover_report: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                user: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MigrationReport"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    run_movers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MoversRun"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MoverList"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    start_migration: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    stop_migration: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    switch_movers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MoversSwitch"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MoverList"];
                 };
             };
             /** @description Not done; the problem says why and what to do. */
@@ -9965,6 +14032,107 @@ export interface operations {
             };
         };
     };
+    own_bin: {
+        parameters: {
+            query?: {
+                /** @description Only those with this in subject, sender or Message-ID, or in the text of an event or a contact; without case. */
+                search?: string;
+                /** @description Only from the folder with this name or title, and from deleted ones below it. */
+                folder?: string;
+                /** @description Only what was deleted then or later. */
+                since?: number;
+                /** @description Also drafts that newer ones have replaced, and events or contacts that are in another folder now. */
+                replaced?: boolean;
+                /** @description `next` of the page before. */
+                after?: string;
+                /** @description At most so many, up to 1000. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BinItemList"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    own_bin_folders: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BinFolderList"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    own_bin_recover: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BinChoice"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BinOutcome"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     own_calendars: {
         parameters: {
             query?: never;
@@ -10393,6 +14561,39 @@ export interface operations {
             };
         };
     };
+    export_own_mailbox: {
+        parameters: {
+            query?: {
+                /** @description Of mail; mbox if missing. */
+                format?: "mbox" | "maildir";
+                /** @description Of the files; ZIP if missing. */
+                packing?: "zip" | "pieces";
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/zip": number[];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     own_failures: {
         parameters: {
             query?: never;
@@ -10501,6 +14702,34 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    own_keeping: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeepingRules"];
+                };
             };
             /** @description Not done; the problem says why and what to do. */
             default: {
@@ -10899,6 +15128,43 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    own_trail: {
+        parameters: {
+            query?: {
+                /** @description Only those with this in subject, sender, Message-ID, folders, who or client; without case. */
+                search?: string;
+                /** @description Only from then on. */
+                since?: number;
+                /** @description `next` of the page before. */
+                after?: number;
+                /** @description At most so many, up to 1000. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TrailList"];
+                };
             };
             /** @description Not done; the problem says why and what to do. */
             default: {
@@ -12500,6 +16766,147 @@ export interface operations {
             };
         };
     };
+    user_bin: {
+        parameters: {
+            query?: {
+                /** @description Only those with this in subject, sender or Message-ID, or in the text of an event or a contact; without case. */
+                search?: string;
+                /** @description Only from the folder with this name or title, and from deleted ones below it. */
+                folder?: string;
+                /** @description Only what was deleted then or later. */
+                since?: number;
+                /** @description Also drafts that newer ones have replaced, and events or contacts that are in another folder now. */
+                replaced?: boolean;
+                /** @description `next` of the page before. */
+                after?: string;
+                /** @description At most so many, up to 1000. */
+                limit?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BinItemList"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    user_bin_erase: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BinChoice"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BinOutcome"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    user_bin_folders: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BinFolderList"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    user_bin_recover: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BinChoice"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BinOutcome"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     user_calendars: {
         parameters: {
             query?: never;
@@ -13144,6 +17551,73 @@ export interface operations {
             };
         };
     };
+    get_user_keeping: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeepingView"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_user_keeping: {
+        parameters: {
+            query?: {
+                /** @description Save nothing, and say what the rules would clean out now. */
+                dry_run?: boolean;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["KeepingRules"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["KeepingView"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_user_leaver_mail: {
         parameters: {
             query?: never;
@@ -13509,6 +17983,45 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    user_trail: {
+        parameters: {
+            query?: {
+                /** @description Only those with this in subject, sender, Message-ID, folders, who or client; without case. */
+                search?: string;
+                /** @description Only from then on. */
+                since?: number;
+                /** @description `next` of the page before. */
+                after?: number;
+                /** @description At most so many, up to 1000. */
+                limit?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TrailList"];
+                };
             };
             /** @description Not done; the problem says why and what to do. */
             default: {

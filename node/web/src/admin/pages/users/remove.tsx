@@ -22,7 +22,7 @@ export function RemoveUser({ user, onRemoved }: { user: User; onRemoved: () => v
         <Text>The user can no longer sign on.</Text>
         <Radio.Group label="The mailbox" value={mailbox} onChange={setMailbox}>
           <Stack gap="xs" mt="xs">
-            <Radio value="keep" label="Keep it on disk" description="Nobody can read it, and it takes its space." />
+            <Radio value="keep" label="Keep it" description="Under People › Kept mailboxes it can be read, given away, exported or erased later." />
             <Radio value="move" label="Give it to another user" description="As a folder with all folders below it. The account goes when all messages are there." />
             <Radio value="remove" label="Remove it with all messages" description="For good." />
           </Stack>

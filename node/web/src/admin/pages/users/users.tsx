@@ -9,8 +9,10 @@ import { AccountFields, AccountsPage, accountForm, accountInput, newAccount, Pub
 import { Editor } from "../../../shared/parts/editor";
 import { ExportButton } from "../../parts/export";
 import { ProblemAlert } from "../../../shared/parts/feedback";
+import { Keeping } from "../../parts/keeping";
 import { newPerson, PersonFields } from "../../parts/person";
 import { MoveOut } from "../../../shared/parts/move-out";
+import { Bin } from "../../../shared/parts/bin/bin";
 import { Calendars } from "../../../shared/parts/sharing/calendars";
 import { MailFolders } from "../../../shared/parts/sharing/mail-folders";
 import { RIGHTS, rightsLabel, useRights } from "../../../shared/session";
@@ -127,6 +129,8 @@ function UserEditor({ before, close, first }: { before?: User; close: () => void
           <Tabs.Tab value="limits">Rights and limits</Tabs.Tab>
           {before && !readOnly && <Tabs.Tab value="sign-on">Sign-on</Tabs.Tab>}
           {before && !readOnly && <Tabs.Tab value="sharing">Sharing</Tabs.Tab>}
+          {before && !readOnly && <Tabs.Tab value="bin">Deleted items</Tabs.Tab>}
+          {before && <Tabs.Tab value="clean-out">Clean-out</Tabs.Tab>}
           {before && rights.full && <Tabs.Tab value="mailbox">Mailbox</Tabs.Tab>}
         </Tabs.List>
         <Tabs.Panel value="account" pt="md">
@@ -181,6 +185,8 @@ function UserEditor({ before, close, first }: { before?: User; close: () => void
             )}
           </Tabs.Panel>
         )}
+        {before && !readOnly && <Tabs.Panel value="bin" pt="md">{tab === "bin" && <Bin home={`/users/${before.id}`} />}</Tabs.Panel>}
+        {before && <Tabs.Panel value="clean-out" pt="md">{tab === "clean-out" && <Keeping at={`/users/${before.id}`} readOnly={readOnly} />}</Tabs.Panel>}
         {before && rights.full && <Tabs.Panel value="mailbox" pt="md"><MailboxPlace user={before} /></Tabs.Panel>}
       </Tabs>
     </Editor>

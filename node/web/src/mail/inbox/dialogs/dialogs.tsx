@@ -6,6 +6,7 @@ import { useQuery } from "@tanstack/react-query";
 import { plural, t } from "../../../shared/language";
 import { ProblemAlert } from "../../../shared/parts/feedback";
 import { ask, downloadAddress } from "../../jmap/client";
+import { Recoverable } from "../../recoverable";
 import type { Question } from "../asking";
 import type { Account, Email } from "../data/account";
 import { plain } from "../words";
@@ -48,8 +49,8 @@ export default function Dialogs({ question }: { question: Question }) {
     case "headers": case "source": return <Source {...question} isWhole={question.kind === "source"} />;
     case "destroy":
       return (
-        <Form title={t("Delete for good?")} action={t("Delete")} isGrave run={question.run}>
-          <Text>{plural(question.count, "{n} message is deleted for good.", "{n} messages are deleted for good.")} {t("This cannot be undone.")}</Text>
+        <Form title={t("Really delete?")} action={t("Delete")} isGrave run={question.run}>
+          <Text>{plural(question.count, "{n} message is deleted.", "{n} messages are deleted.")} <Recoverable /></Text>
         </Form>
       );
     case "link":

@@ -6,6 +6,7 @@ import { plural, t } from "../../../shared/language";
 import { ProblemAlert } from "../../../shared/parts/feedback";
 import { call, type Got, set } from "../../jmap/client";
 import { useJmapSession } from "../../jmap/session";
+import { Recoverable } from "../../recoverable";
 import SharingDialog, { type Shares } from "../../sharing/dialog";
 import { destroy } from "../actions";
 import { type Account, accounts, type Folder, type Rights } from "../data/account";
@@ -58,7 +59,7 @@ export function Remove({ account, folder }: Props) {
   };
   return (
     <Form title={title} action={t("Remove")} isGrave run={run}>
-      <Text>{folder.totalEmails > 0 ? plural(folder.totalEmails, "{n} message is deleted for good.", "{n} messages are deleted for good.") : t("There is no mail here.")}</Text>
+      <Text>{folder.totalEmails > 0 ? plural(folder.totalEmails, "{n} message is deleted.", "{n} messages are deleted.") : t("There is no mail here.")} {folder.totalEmails > 0 && <Recoverable />}</Text>
     </Form>
   );
 }
@@ -70,7 +71,7 @@ export function Empty({ account, folder }: Props) {
   };
   return (
     <Form title={t("Empty “{name}”?", { name: folderName(folder) })} action={t("Empty")} isGrave run={run}>
-      <Text>{plural(folder.totalEmails, "{n} message is deleted for good.", "{n} messages are deleted for good.")}</Text>
+      <Text>{plural(folder.totalEmails, "{n} message is deleted.", "{n} messages are deleted.")} <Recoverable /></Text>
     </Form>
   );
 }

@@ -1,4 +1,6 @@
 import { plural, t } from "../../../shared/language";
+import { ownAccount } from "../../jmap/session";
+import { history } from "../../shell/address";
 import { Tool } from "../../shell/icon";
 import { ask } from "../asking";
 import type { Commands } from "../commands";
@@ -40,6 +42,9 @@ export function ListHead({ listing, title, choice, commands, showFolders }: Prop
         {choice.count > 0 ? plural(choice.count, "{n} selected", "{n} selected") : total > 0 && length}
       </span>
       {choice.count > 0 && <Tools commands={commands} />}
+      {choice.count === 0 && folder?.role === "trash" && account.id === ownAccount() && (
+        <button type="button" className="shell-button" title={t("Recover deleted items")} onClick={() => history.push("/settings/recover")}>{t("Recover…")}</button>
+      )}
       {choice.count === 0 && mayEmpty && <button type="button" className="shell-button" onClick={() => ask({ kind: "empty", account, folder })}>{t("Empty")}</button>}
     </div>
   );

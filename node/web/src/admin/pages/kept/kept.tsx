@@ -1,0 +1,122 @@
+import { Alert, Badge, Button, Group, Stack, Tabs, Text, TextInput } from "@mantine/core";
+import { useDebouncedValue } from "@mantine/hooks";
+import { keepPreviousData, useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api, type Schemas } from "../../../shared/api/client";
+import { bytes, when } from "../../../shared/format";
+import { Bin } from "../../../shared/parts/bin/bin";
+import { Editor } from "../../../shared/parts/editor";
+import { Empty, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
+import { Listing, Pages } from "../../../shared/parts/listing";
+import { MoveOut } from "../../../shared/parts/move-out";
+import { Page } from "../../../shared/parts/page";
+import { RemoveButton } from "../../../shared/parts/remove";
+import { useChange } from "../../../shared/parts/sharing/home";
+import { useRights } from "../../../shared/session";
+import { AccountFields, accountInput, newAccount } from "../../parts/accounts";
+import { type Chosen, People } from "../../parts/people";
+import { NewPassword } from "../users/sign-on";
+import { Reader } from "./reader";
+
+type Kept = Schemas["KeptView"];
+
+/** As many as the server tells at once. */
+const SIZE = 200;
+
+export function KeptPage() {
+  const rights = useRights();
+  const [search, setSearch] = useState("");
+  const [words] = useDebouncedValue(search, 250);
+  const [page, setPage] = useState(1);
+  const [opened, setOpened] = useState<Kept>();
+  const list = useQuery({
+    queryKey: ["kept", words, page], placeholderData: keepPreviousData,
+    queryFn: () => api("get", "/kept-mailboxes", { query: { search: words, offset: (page - 1) * SIZE } }),
+    refetchInterval: (now) => (now.state.data?.items.some((one) => one.successor) ? 1000 : false),
+  });
+  return (
+    <Page title="Kept mailboxes" about="The mailboxes of users who were removed. They get no mail, are in backups, and stay until they are given away or erased.">
+      <TextInput type="search" aria-label="Search" placeholder="Search" maw={420} value={search} onChange={(e) => { setSearch(e.currentTarget.value); setPage(1); }} />
+      <Loaded query={list}>
+        {({ items, total }) => total === 0 ? <Empty title={words ? "Nothing was found" : "No mailbox is kept"} /> : (
+          <>
+            <Listing label="Kept mailboxes" rows={items} rowKey={(one) => one.id} onOpen={rights.changeAccounts ? setOpened : undefined}
+              columns={[
+                { title: "Mailbox", cell: (one) => one.mail },
+                { title: "Name", cell: (one) => (one.removed ? one.display_name || "—" : "not known; the address is a guess") },
+                { title: "Removed", cell: (one) => (one.removed ? when(one.removed) : "—") },
+                { title: "Size", cell: (one) => (one.messages == null ? "its store does not answer" : `${bytes(one.bytes)}, ${one.messages.toLocaleString()} items`) },
+                { title: "State", cell: (one) => <State kept={one} /> },
+              ]} />
+            <Pages total={total} size={SIZE} page={page} onPage={setPage} />
+          </>
+        )}
+      </Loaded>
+      {opened && <Mailbox kept={opened} close={() => setOpened(undefined)} />}
+    </Page>
+  );
+}
+
+function State({ kept: { successor, held } }: { kept: Kept }) {
+  if (successor) return <Text size="sm" c={successor.problem ? "red" : undefined}>goes to {successor.name}{successor.problem && `, but ${successor.problem}`}</Text>;
+  return <Badge color="gray" variant="light">{held ? "under a hold" : "kept"}</Badge>;
+}
+
+function Mailbox({ kept, close }: { kept: Kept; close: () => void }) {
+  // reading stands in the audit log: it is not the first thing that happens
+  const [tab, setTab] = useState<string | null>("give");
+  return (
+    <Editor title={kept.mail} opened onClose={close} keep
+      extra={!kept.held && (
+        <RemoveButton label="Erase" what={`the mailbox of ${kept.mail}`} onRemoved={close} remove={() => api("delete", "/kept-mailboxes/{id}", { at: { id: kept.id } })}
+          consequence="All its mail, calendars and contacts go for good. Only backups and the archive still have them." />
+      )}>
+      {kept.held && <Alert color="blue" role="note">A hold lies on this mail. Until it is lifted, the mailbox is neither erased nor given to another user.</Alert>}
+      <Tabs value={tab} onChange={setTab} keepMounted={false}>
+        <Tabs.List>
+          <Tabs.Tab value="give">Give to a user</Tabs.Tab>
+          <Tabs.Tab value="revive">Make the user again</Tabs.Tab>
+          <Tabs.Tab value="read">Read</Tabs.Tab>
+          <Tabs.Tab value="bin">Deleted items</Tabs.Tab>
+          <Tabs.Tab value="export">Export</Tabs.Tab>
+        </Tabs.List>
+        <Tabs.Panel value="give" pt="md"><Give kept={kept} done={close} /></Tabs.Panel>
+        <Tabs.Panel value="revive" pt="md"><Revive kept={kept} done={close} /></Tabs.Panel>
+        <Tabs.Panel value="read" pt="md"><Reader id={kept.id} /></Tabs.Panel>
+        <Tabs.Panel value="bin" pt="md"><Bin home={`/users/${kept.id}`} /></Tabs.Panel>
+        <Tabs.Panel value="export" pt="md">
+          <MoveOut of={`/mailboxes/${kept.id}`} title="Export" text="All mail, calendars and contacts in one ZIP file. It stands in the audit log." />
+        </Tabs.Panel>
+      </Tabs>
+    </Editor>
+  );
+}
+
+function Give({ kept, done }: { kept: Kept; done: () => void }) {
+  const [heir, setHeir] = useState<Chosen[]>([]);
+  const give = useChange((mail_to: string) => api("post", "/kept-mailboxes/{id}/give", { at: { id: kept.id }, body: { mail_to } }), done);
+  return (
+    <Stack>
+      <Text size="sm">The user gets it as a folder with all folders below it, and its calendars and address books beside the own ones.</Text>
+      <People title="Who gets the mailbox" add="Who gets the mailbox" none="Nobody is chosen yet." kinds={["user"]} most={1} people={heir} set={setHeir} readOnly={false} />
+      <Group><Button disabled={heir.length === 0 || kept.held} loading={give.isPending} onClick={() => give.mutate(heir[0].id)}>Give the mailbox</Button></Group>
+      <ProblemAlert error={give.error} />
+    </Stack>
+  );
+}
+
+function Revive({ kept, done }: { kept: Kept; done: () => void }) {
+  const [account, setAccount] = useState({ ...newAccount, name: kept.name, display_name: kept.display_name, domain: kept.domain ?? "" });
+  const [password, setPassword] = useState("");
+  const make = useChange(() => api("post", "/kept-mailboxes/{id}/user", { at: { id: kept.id }, body: { ...accountInput(account), password: password || null } }), done);
+  return (
+    <Stack>
+      <Text size="sm">A new local user has the mailbox as it is. Groups, rights, rules and further addresses of then do not come back.</Text>
+      <AccountFields form={account} set={setAccount} error={make.error} readOnly={false} nameLabel="Login name" />
+      <NewPassword password={password} set={setPassword} name={account.name} error={make.error} />
+      <Group><Button loading={make.isPending} onClick={() => make.mutate()}>Make the user</Button></Group>
+      <ProblemAlert error={make.error} />
+    </Stack>
+  );
+}

@@ -1,0 +1,33 @@
+import { List, Text } from "@mantine/core";
+
+import { plural, t } from "../../shared/language";
+import { Bin } from "../../shared/parts/bin/bin";
+import { folderTitle } from "../../shared/parts/bin/common";
+import { Page } from "../../shared/parts/page";
+import { OWN } from "../../shared/parts/sharing/home";
+import { useKeeping } from "../recoverable";
+
+export default function RecoverPage() {
+  return (
+    <Page title={t("Recover deleted items")} about={t("Mail, folders, events, contacts, tasks and notes, whichever program has deleted them. They take none of your space.")}>
+      <CleanOut />
+      <Bin home={OWN} />
+    </Page>
+  );
+}
+
+/** The rules by which the server deletes the user's mail. */
+function CleanOut() {
+  const { trash, junk, sent, all, folders } = useKeeping() ?? {};
+  const named = Object.entries({ Trash: trash, Junk: junk, Sent: sent, ...folders }).map(([name, days]) => ({ name: folderTitle(name), days }));
+  if (!all && !named.some(({ days }) => days)) return null;
+  const rules = [...named, { name: t("All other folders"), days: all || null }].filter(({ days }) => days != null);
+  return (
+    <div>
+      <Text size="sm">{t("Your administrator has old mail deleted:")}</Text>
+      <List size="sm">
+        {rules.map(({ name, days }) => <List.Item key={name}><bdi>{name}</bdi>: {days ? plural(days, "after {n} day", "after {n} days") : t("never")}</List.Item>)}
+      </List>
+    </div>
+  );
+}

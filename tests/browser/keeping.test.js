@@ -1,0 +1,149 @@
+// Getting things back: the bin in the webmail and in the administration, rules for clean-out, kept mailboxes. Needs admin, anna, bob and chen.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+
+import { assertAccessible, assertFits, DESK, finish, go, launch, PHONE, shot } from "./browser.js";
+import { reader, until, URL } from "./reading.js";
+
+const HOSTILE = '<img src="https://stranger.invalid/x" onerror="alert(1)">';
+
+let browser, admin;
+before(async () => {
+  browser = await launch();
+  admin = await reader(browser, "admin");
+});
+after(async () => {
+  try {
+    await finish(admin);
+  } finally {
+    await browser?.close();
+  }
+});
+
+async function api(tab, method, path, data) {
+  const answer = await tab.context.request.fetch(`${URL}/api/v1${path}`, { method, data, headers: { "x-posthouse-request": "1" } });
+  return { status: answer.status(), body: answer.status() === 204 ? undefined : await answer.json() };
+}
+const idOf = async (name) => (await api(admin, "GET", `/users?search=${name}`)).body.items[0].id;
+
+test("a user gets a message and a folder back, and sees who deleted them", async () => {
+  await until(async () => (await api(admin, "GET", "/session/keeping")).body.bin === 30);
+  const anna = await reader(browser, "anna");
+  const { page, button } = anna;
+  await anna.put("trash", { subject: "Offer for paper" }, { subject: HOSTILE });
+  await anna.put("Projects", { subject: "Plan" }, { subject: "Costs" });
+  await anna.call("Mailbox/set", { destroy: [(await anna.folder("Projects")).id], onDestroyRemoveEmails: true });
+  await anna.visit("trash");
+  await button("Empty").click();
+  await page.getByRole("dialog").getByText("2 messages are deleted. Deleted items can be recovered for 30 days.").waitFor();
+  await page.getByRole("dialog").getByRole("button", { name: "Empty" }).click();
+  await until(async () => (await anna.folder("trash")).totalEmails === 0);
+
+  await button("Recover…").click();
+  await page.getByRole("row", { name: HOSTILE }).waitFor();
+  await assertAccessible(page);
+  await shot(page, "webmail-recover");
+  await page.getByRole("searchbox", { name: "Search", exact: true }).fill("offer");
+  await page.getByRole("row", { name: "Plan" }).waitFor({ state: "detached" });
+  await page.getByLabel("Choose Offer for paper").press("Space");
+  await page.getByLabel("Recover into").fill("INBOX");
+  await button("Recover the selected").press("Enter");
+  await page.getByText("1 item is back in Inbox.").waitFor();
+  assert.equal((await anna.folder("inbox")).totalEmails, 1);
+
+  await page.getByRole("searchbox", { name: "Search", exact: true }).fill("");
+  await page.getByLabel("Recover into").fill("");
+  await page.getByLabel("Deleted from").selectOption({ label: "Projects (deleted): 2" });
+  await button("Recover the whole folder").click();
+  await page.getByText("2 items are back in Projects.").waitFor();
+  assert.equal((await anna.folder("Projects")).totalEmails, 2);
+
+  await page.getByRole("tab", { name: "Who moved or deleted" }).click();
+  await page.getByRole("row", { name: /Offer for paper.*Deleted from Trash.*anna@example.test.*JMAP/ }).waitFor();
+  await finish(anna);
+});
+
+test("it speaks German, on a telephone", async () => {
+  const anna = await reader(browser, "anna", { locale: "de-DE", viewport: PHONE });
+  await anna.page.goto(`${URL}/settings/recover`);
+  await anna.page.getByRole("listitem").filter({ hasText: HOSTILE }).getByText("Papierkorb").waitFor();
+  await assertFits(anna.page);
+  await shot(anna.page, "webmail-recover-phone");
+  await finish(anna);
+});
+
+test("an administrator recovers for a user, and sets rules after a preview", async () => {
+  const { page, button } = admin;
+  await page.setViewportSize(DESK);
+  await page.goto(`${URL}/admin/users`);
+  await page.getByRole("row", { name: "anna@example.test" }).getByRole("button").click();
+  await page.getByRole("tab", { name: "Deleted items" }).click();
+  await page.getByLabel(`Choose ${HOSTILE}`).check();
+  await shot(page, "user-bin");
+  await button("Recover the selected").click();
+  await page.getByText("1 item is back in Trash.").waitFor();
+  await button("Cancel").click();
+
+  await go(page, "Bin and clean-out");
+  await page.getByLabel("Days for which deleted items").fill("60");
+  await page.getByLabel("All other folders").fill("7");
+  await button("Show what would go").click();
+  await page.getByRole("alert").getByText(/at least 30 days/).waitFor();
+  await page.getByLabel("All other folders").fill("");
+  await page.getByLabel("Trash", { exact: true }).fill("14");
+  await button("Show what would go").click();
+  await page.getByText("No message is old enough to go now. What is deleted can be recovered for 60 days.").waitFor();
+  assert.equal((await api(admin, "GET", "/keeping")).body.set.trash, null);
+  await button("Save the rules").click();
+  await page.getByText("The rules are saved.").waitFor();
+  const { bin, trash } = (await api(admin, "GET", "/session/keeping")).body;
+  assert.deepEqual([bin, trash], [60, 14]);
+  await assertAccessible(page);
+  await shot(page, "keeping");
+});
+
+test("a kept mailbox is read, named by aliases, and has a user again", async () => {
+  const { page, button } = admin;
+  const anna = await idOf("anna");
+  await api(admin, "POST", "/aliases", { name: "sales", targets: ["anna", "bob"] });
+  assert.equal((await api(admin, "DELETE", `/users/${anna}`)).status, 204);
+  await go(page, "Check an address");
+  await page.getByLabel("Address", { exact: true }).fill("sales@example.test");
+  await button("Check").click();
+  await page.getByText("anna@example.test: this user was removed").waitFor();
+  await go(page, "Aliases");
+  await page.getByRole("row", { name: /sales@example.test.*names a removed user/ }).waitFor();
+
+  await go(page, "Kept mailboxes");
+  await page.getByRole("row", { name: /anna@example.test.*4 items/ }).getByRole("button").click();
+  await page.getByRole("tab", { name: "Read" }).click();
+  await button("Offer for paper").click();
+  await page.getByText("Hello.").waitFor();
+  await assertAccessible(page);
+  await shot(page, "kept-mailbox");
+  await page.getByRole("tab", { name: "Export" }).click();
+  const link = await page.getByRole("link", { name: "Export as mbox" }).getAttribute("href");
+  assert.ok((await (await admin.context.request.get(URL + link)).body()).includes("INBOX"), "the export has her folders");
+  await page.getByRole("tab", { name: "Make the user again" }).click();
+  await button("Make the user").click();
+  await page.getByText("No mailbox is kept").waitFor();
+  assert.equal((await api(admin, "GET", `/users/${anna}`)).body.used_items, 4);
+});
+
+test("an administrator of one domain opens neither another's kept mailbox nor that of somebody above", async () => {
+  const password = process.env.POSTHOUSE_PASSWORD;
+  const domain = (await api(admin, "POST", "/domains", { name: "branch.test" })).body.id;
+  const make = async (name, rights) => (await api(admin, "POST", "/users", { name, domain, rights, password })).body.id;
+  await make("clerk", "own_domain");
+  const [plain, boss, other] = [await make("plain", "none"), await make("boss", "full"), await idOf("chen")];
+  for (const id of [plain, boss, other]) await api(admin, "DELETE", `/users/${id}`);
+  const clerk = await reader(browser, "clerk@branch.test");
+  assert.deepEqual((await api(clerk, "GET", "/kept-mailboxes")).body.items.map(({ name }) => name).sort(), ["boss", "plain"]);
+  for (const [id, read, erase] of [[other, 404, 404], [boss, 403, 403], [plain, 200, 204]]) {
+    assert.equal((await api(clerk, "GET", `/kept-mailboxes/${id}/folders`)).status, read);
+    assert.equal((await api(clerk, "DELETE", `/kept-mailboxes/${id}`)).status, erase);
+  }
+  const alias = await api(clerk, "POST", "/aliases", { name: "far", targets: ["chen@example.test", "boss"] });
+  assert.deepEqual(alias.body.dead_targets.map(({ address }) => address), ["boss@branch.test"]);
+  await finish(clerk);
+});
