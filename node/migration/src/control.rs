@@ -87,6 +87,12 @@ fn shown(id: Uuid, plan: KeptPlan) -> Plan {
     Plan { id, settings: plan.settings, state: plan.state, has_passwords }
 }
 
+/// The servers that get people's own passwords.
+fn receivers(plan: &KeptPlan) -> Vec<String> {
+    let origins = plan.settings.origins.iter().filter(|origin| origin.takes_own_passwords());
+    origins.map(|origin| origin.receiver()).collect()
+}
+
 fn check_text(field: &'static str, text: &str) -> Result<(), Error> {
     if text.len() > MAX_TEXT || text.contains(['\0', '\r', '\n']) {
         return Err(Error::Invalid(
@@ -148,7 +154,7 @@ impl Migrations {
             let kept = || {
                 let before = before.as_ref()?;
                 let mut all = before.settings.origins.iter().zip(&before.passwords);
-                Some(all.find(|(old, _)| old.address() == origin.address())?.1.clone())
+                Some(all.find(|(old, _)| old.receiver() == origin.receiver())?.1.clone())
             };
             sealed.push(match passwords.get(place).and_then(Option::as_ref) {
                 Some(password) => self.seal(id, password)?,
@@ -188,7 +194,7 @@ impl Migrations {
 
     /// Who moves, with their progress. From memory.
     pub fn people(&self, plan: Uuid) -> Result<Vec<Person>, Error> {
-        self.kept(plan)?;
+        let receivers = receivers(&self.kept(plan)?);
         let all = kept_people(&self.directory, plan).into_iter();
         let all = all.filter(|(account, _)| self.directory.account(AccountId(*account)).is_some());
         let shown = |(account, person): (Uuid, KeptPerson)| {
@@ -198,7 +204,8 @@ impl Migrations {
             if let Some(order) = order.filter(|_| progress.activity != Activity::Working) {
                 (progress.activity, progress.job) = (Activity::Waiting, order.job);
             }
-            let (has_password, stage) = (!person.password.is_empty(), person.stage);
+            let is_for_all = receivers.iter().all(|it| person.password_for.contains(it));
+            let (has_password, stage) = (is_for_all && !person.password.is_empty(), person.stage);
             Person { account, login: person.login, has_password, stage, progress }
         };
         Ok(all.map(shown).collect())
@@ -211,7 +218,7 @@ impl Migrations {
         plan: Uuid,
         people: Vec<NewPerson>,
     ) -> Result<(), Error> {
-        self.open(plan)?;
+        let receivers = receivers(&self.open(plan)?);
         if people.len() > MAX_PEOPLE {
             return Err(Error::Invalid("people", format!("{MAX_PEOPLE} people at once at most")));
         }
@@ -231,6 +238,7 @@ impl Migrations {
             }
             if let Some(password) = &new.password {
                 person.password = self.seal(plan, password)?;
+                person.password_for = receivers.clone();
             }
             if before.as_ref() != Some(&person) {
                 changes.push(put(key(plan, new.account), Some(&person)));

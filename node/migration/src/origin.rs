@@ -116,13 +116,32 @@ pub(crate) struct Whose<'a> {
 }
 
 impl Origin {
-    /// Where it is, for people. A password is kept only while this stays the same.
+    /// Where it is, for people.
     pub fn address(&self) -> String {
         match self {
             Self::Imap { host, .. } => format!("imap://{host}"),
             Self::Dav { urls, .. } => urls.join(" "),
             Self::Files { place } => place.to_string(),
         }
+    }
+
+    /// Who gets a password, and how. One that is kept is used only while this stays the same.
+    pub(crate) fn receiver(&self) -> String {
+        match self {
+            Self::Imap { host, port, security: Security::None, .. } => {
+                format!("{host}:{port}, clear")
+            }
+            Self::Imap { host, port, .. } => format!("{host}:{port}"),
+            _ => self.address(),
+        }
+    }
+
+    /// Whether it is opened by each person's own password.
+    pub(crate) fn takes_own_passwords(&self) -> bool {
+        matches!(
+            self,
+            Self::Imap { sign_on: SignOn::Own, .. } | Self::Dav { administrator: None, .. }
+        )
     }
 
     /// Whether it is a server. Its objects are stored byte for byte, and a folder that it has no more was deleted; a file that was taken

@@ -129,6 +129,9 @@ pub(crate) struct KeptPerson {
     pub login: String,
     /// Sealed; empty: none.
     pub password: Vec<u8>,
+    /// The servers that it was entered for: it goes to no other.
+    #[serde(default)]
+    pub password_for: Vec<String>,
     pub stage: Stage,
     /// Since when, in milliseconds.
     pub since: u64,

@@ -236,6 +236,7 @@ impl Runner {
             let administrator = self.all.unseal(task.id, sealed);
             let [own, administrator] =
                 [&own, &administrator].map(|it| it.as_ref().map(|it| it.as_str()));
+            let own = own.filter(|_| task.person.password_for.contains(&origin.receiver()));
             let (source, address) = (
                 origin.open(&Whose { login, own, administrator, scratch: &self.scratch }),
                 origin.address(),

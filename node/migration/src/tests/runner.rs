@@ -176,6 +176,20 @@ async fn a_move_goes_from_survey_to_its_end_whoever_runs_it() {
     let documents = format!("{:?}", all.directory.documents(Space::Migration, &[]));
     assert!(documents.contains("anna@example.test") && !documents.contains(PASSWORD));
 
+    // what was entered for one server goes to no other
+    let (before, mut settings) = (imap.sign_ons.load(SeqCst), all.plan(plan).unwrap().settings);
+    let first = std::mem::replace(&mut settings.origins, vec![origin("localhost", port)]);
+    all.save(actor(), Some(plan), settings.clone(), &[]).await.unwrap();
+    all.ask(actor(), plan, Job::Survey, None).await.unwrap();
+    assert!(until(&is(Activity::Failed)).await.failure.unwrap().contains("is missing"));
+    assert_eq!(
+        (imap.sign_ons.load(SeqCst), all.people(plan).unwrap()[0].has_password),
+        (before, false)
+    );
+    all.save(actor(), Some(plan), Settings { origins: first, ..settings }, &[]).await.unwrap();
+    all.ask(actor(), plan, Job::Copy, None).await.unwrap();
+    until(&|person| person.has_password && person.progress.activity == Activity::Done).await;
+
     // two weeks later
     let mut person = crate::plan::kept_person(&all.directory, plan, account).unwrap();
     person.since = 0;
