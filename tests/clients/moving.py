@@ -138,7 +138,6 @@ htpasswd_encryption = plain
 delay = 0
 [storage]
 filesystem_folder = {base}/data
-_filesystem_fsync = False
 [logging]
 level = critical
 """)
