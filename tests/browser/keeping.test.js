@@ -87,11 +87,11 @@ test("an administrator recovers for a user, and sets rules after a preview", asy
   await go(page, "Bin and clean-out");
   await page.getByLabel("Days for which deleted items").fill("60");
   await page.getByLabel("All other folders").fill("7");
-  await button("Show what would go").click();
+  await button("Preview and save").click();
   await page.getByRole("alert").getByText(/at least 30 days/).waitFor();
   await page.getByLabel("All other folders").fill("");
   await page.getByLabel("Trash", { exact: true }).fill("14");
-  await button("Show what would go").click();
+  await button("Preview and save").click();
   await page.getByText("No message is old enough to go now. What is deleted can be recovered for 60 days.").waitFor();
   assert.equal((await api(admin, "GET", "/keeping")).body.set.trash, null);
   await button("Save the rules").click();

@@ -57,6 +57,9 @@ fn kept_mailboxes_of_another_store_are_opened_given_away_and_come_back_from_a_ba
     wait(PATIENCE, || one.json(["keeping", "set", "--bin", "60"])).unwrap();
     json(one, "alias add sales anna bob nobody");
     json(one, "user remove anna");
+    json(one, "archive hold bob@example.test --reason case");
+    says(one, "user remove bob --with-mailbox", false, "a hold lies on");
+    says(one, "user remove bob --mail-to admin", false, "a hold lies on");
     json(one, "user remove chen");
     let list = kept(two, &["anna@example.test", "chen@example.test"]);
     assert!(

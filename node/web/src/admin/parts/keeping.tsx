@@ -76,7 +76,7 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
       {!readOnly && (
         <Group>
           <Button variant="default" onClick={() => setFolders([...folders, ["", 90]])}>Add a folder</Button>
-          <Button loading={trial.isPending} onClick={() => { save.reset(); trial.mutate(rules); }}>Show what would go</Button>
+          <Button loading={trial.isPending} onClick={() => { save.reset(); trial.mutate(rules); }}>Preview and save</Button>
         </Group>
       )}
       <ProblemAlert error={trial.error} />
