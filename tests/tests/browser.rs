@@ -338,6 +338,30 @@ fn a_backup_is_taken_and_restored_in_the_browser() -> Result<()> {
 }
 
 #[test]
+fn a_plan_is_made_and_a_message_restored_in_the_browser() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut anna =
+        posthouse_tests::wire::Imap::sign_on(node.port("imaps"), &node.ca(), "anna", PASSWORD)?;
+    for subject in ["offer", "<b>lunch</b>"] {
+        let text = format!("From: Ben <ben@example.net>\r\nSubject: {subject}\r\n\r\nHello\r\n");
+        anna.ok(&format!("APPEND INBOX {{{}+}}\r\n{text}", text.len()))?;
+    }
+    let place = node.scratch().join("place");
+    std::fs::create_dir(&place)?;
+    let mut command = scenarios("restore.test.js");
+    command
+        .env("POSTHOUSE_URL", address(&node)?)
+        .env("POSTHOUSE_PASSWORD", PASSWORD)
+        .env("POSTHOUSE_PLACE", place);
+    run(&mut command, "plans and restores").with_context(|| node.log())?;
+    let folders = anna.ok("LIST \"\" \"Restored*/INBOX\"")?;
+    ensure!(folders.len() == 2, "{folders:?}");
+    ensure!(!node.log().contains("canary"), "the passphrase is in the log");
+    Ok(())
+}
+
+#[test]
 fn a_new_domain_joins_a_directory_in_the_browser() -> Result<()> {
     // where the directory is, there is no registry
     install()?;

@@ -12,6 +12,7 @@ mod parts;
 mod plans;
 mod rehearsal;
 mod repository;
+pub mod restore;
 mod retention;
 mod run;
 mod runner;

@@ -1,6 +1,8 @@
 //! `posthouse backup`: taking one from the running node, looking at one, and making a node of one.
 
+mod bring;
 pub(super) mod plans;
+mod restores;
 
 use std::{
     fs,
@@ -39,6 +41,7 @@ Examples:
   posthouse backup plan add nightly --to smb://backup@nas.example.com/backups/mail
   posthouse backup now
   posthouse backup rehearse
+  posthouse backup bring anna --folder Projects
   posthouse backup restore --from smb://backup@nas.example.com/backups/mail       on a new machine, before its first start
   posthouse backup create /mnt/backup/today.posthouse
   posthouse backup create /mnt/backup/today.posthouse --passphrase-file /root/backup.passphrase
@@ -60,6 +63,8 @@ pub(super) enum BackupCommand {
     },
     /// Restore the newest point on trial, and compare counts and hashes.
     Rehearse(Which),
+    #[command(flatten)]
+    Parts(bring::BringCommand),
     /// Write a backup of the whole domain into a file, while everything goes on.
     Create {
         #[command(flatten)]
@@ -161,6 +166,7 @@ pub(super) async fn backup(data: &Path, command: BackupCommand, json: bool) -> R
     let session = || Client::of(data).map(|client| Session { client, json });
     match command {
         BackupCommand::Plan(command) => plans::plan(&session()?, command).await,
+        BackupCommand::Parts(command) => bring::command(&session()?, command).await,
         BackupCommand::Now(plan) => plans::perform(&session()?, &plan, Job::Backup).await,
         BackupCommand::Rehearse(plan) => plans::perform(&session()?, &plan, Job::Rehearsal).await,
         BackupCommand::Points { place, .. } if place.from.is_some() => {

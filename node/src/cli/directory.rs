@@ -371,7 +371,7 @@ async fn id(session: &Session, which: &Which) -> Result<String> {
     }
 }
 
-fn agreed(question: &str, json: bool) -> Result<bool> {
+pub(super) fn agreed(question: &str, json: bool) -> Result<bool> {
     if json || !std::io::stdin().is_terminal() {
         bail!("nothing was changed: add --yes to do it without being asked");
     }

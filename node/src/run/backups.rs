@@ -6,6 +6,7 @@ use anyhow::Result;
 use posthouse_backups::{
     BackupError, Parts, Plans, PointInfo, Repository, Runner,
     file::{self as backup, Contents, Start},
+    restore::{self, Restores},
 };
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change};
@@ -39,12 +40,14 @@ impl Backups {
         Self { parts, layout, host, site, one: Arc::new(Semaphore::new(1)) }
     }
 
-    /// Does what plans have due, until `stop`.
+    /// Does what plans have due, and the restores that are asked for, until `stop`.
     pub(super) async fn run_plans(self, stop: CancellationToken) {
         let (parts, folder) = (self.parts.clone(), self.layout.data.join("backups"));
         let plans = Plans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
+        let restores = Restores::new(parts.directory.clone(), parts.stores.clone(), plans.clone());
+        let restores = restore::run(restores, parts.node);
         let runner = Runner::new(parts, plans, folder, Arc::new(move |at| self.start(at)));
-        stop.run_until_cancelled(runner.run()).await;
+        stop.run_until_cancelled(async { tokio::join!(runner.run(), restores) }).await;
     }
 
     async fn make_of_point(

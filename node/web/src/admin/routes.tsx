@@ -10,7 +10,7 @@ import { ArchiveRulesPage } from "./pages/archive/rules";
 import { ArchiveSearchPage } from "./pages/archive/search";
 import { VolumesPage } from "./pages/archive/volumes";
 import { AuditPage } from "./pages/audit";
-import { BackupPage } from "./pages/backup";
+import { BackupPage } from "./pages/backup/backup";
 import { CausesPage } from "./pages/causes";
 import { CertificatePage } from "./pages/certificate";
 import { CheckPage } from "./pages/check";

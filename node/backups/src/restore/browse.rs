@@ -1,0 +1,245 @@
+//! Looking into a restore point.
+
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{AccountId, Directory};
+use posthouse_store::Property;
+use serde::Serialize;
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+use super::FolderKind;
+use crate::{BackupError, Holder, Point, Repository, Result, SavedFolder, SavedItem, SavedMailbox};
+
+/// A page of the mailboxes of a restore point.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[schema(as = SavedMailboxes)]
+pub struct MailboxList {
+    /// Time of the point, in milliseconds since 1970.
+    #[schema(value_type = u64)]
+    pub at: Timestamp,
+    /// All domains that have mailboxes in the point.
+    pub domains: Vec<String>,
+    /// This page.
+    pub items: Vec<MailboxView>,
+    /// How many there are in all.
+    pub total: usize,
+}
+
+/// A mailbox in a restore point.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[schema(as = SavedMailbox)]
+pub struct MailboxView {
+    /// Its id.
+    pub id: Uuid,
+    /// Its address then, or else its name.
+    pub address: String,
+    /// The name of its owner.
+    pub name: String,
+    /// Its domain.
+    pub domain: String,
+    /// Messages, events and contacts in it.
+    pub messages: u64,
+    /// Bytes of those.
+    pub bytes: u64,
+    /// It is not there any more: it can only go into another one.
+    pub removed: bool,
+}
+
+/// A folder, calendar or address book in a restore point.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[schema(as = SavedFolder)]
+pub struct FolderView {
+    /// What names it in requests.
+    pub path: String,
+    /// What people call it.
+    pub name: String,
+    /// What is in it.
+    pub kind: FolderKind,
+    /// How many.
+    pub items: u64,
+    /// Their bytes.
+    pub bytes: u64,
+}
+
+/// A message, event or contact.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[schema(as = SavedItem)]
+pub struct ItemView {
+    /// Its number in its folder.
+    pub number: u32,
+    /// Sender of a message.
+    pub from: String,
+    /// Subject of a message, title of an event or name of a contact.
+    pub subject: String,
+    /// When it came or was stored, in milliseconds since 1970.
+    #[schema(value_type = u64)]
+    pub received: Timestamp,
+    /// Its bytes.
+    pub size: u32,
+}
+
+impl ItemView {
+    pub(super) fn of(saved: &SavedItem) -> Self {
+        let (from, subject, item) = (saved.from.clone(), saved.subject.clone(), &saved.item);
+        Self { number: item.uid, from, subject, received: item.received, size: item.size }
+    }
+}
+
+/// An item with its folder.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[schema(as = SavedHit)]
+pub struct Hit {
+    /// Path of the folder.
+    pub path: String,
+    /// What people call it.
+    pub folder: String,
+    /// The item.
+    pub item: ItemView,
+}
+
+/// A page of items: by folder, the newest first.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[schema(as = SavedItems)]
+pub struct ItemList {
+    /// This page.
+    pub items: Vec<Hit>,
+    /// How many there are in all.
+    pub total: usize,
+}
+
+/// A folder of a point that people see.
+pub(super) struct Shown {
+    pub(super) saved: SavedFolder,
+    pub(super) kind: FolderKind,
+    pub(super) name: String,
+}
+
+impl Shown {
+    pub(super) fn path(&self) -> &str {
+        &self.saved.state.folder.name
+    }
+
+    pub(super) fn count(&self) -> u64 {
+        self.saved.pieces.iter().map(|piece| u64::from(piece.count)).sum()
+    }
+}
+
+/// By path, so that each comes before those below it.
+pub(super) async fn shown(repository: &Repository, mailbox: &SavedMailbox) -> Result<Vec<Shown>> {
+    let show = |saved: SavedFolder| {
+        let folder = &saved.state.folder;
+        let kind = FolderKind::of(folder.purpose).filter(|_| folder.is_there())?;
+        let is_name = |one: &&Property| one.viewer.is_none() && one.name == Property::NAME;
+        let named = saved.properties.iter().find(is_name).and_then(|one| one.value.as_deref());
+        let name = match kind {
+            FolderKind::Mail => folder.name.clone(),
+            _ => named.or(folder.name.rsplit('/').next())?.chars().take(200).collect(),
+        };
+        Some(Shown { saved, kind, name })
+    };
+    let mut all: Vec<_> = repository.folders(mailbox).await?.into_iter().filter_map(show).collect();
+    all.sort_by_cached_key(|one| (one.kind != FolderKind::Mail, one.path().to_owned()));
+    Ok(all)
+}
+
+/// The archive is read only by those who have the right, and nobody changes it.
+pub(super) fn offered(point: &Point) -> impl Iterator<Item = &SavedMailbox> {
+    point.mailboxes.iter().filter(|one| one.whose.holder != Holder::Archive)
+}
+
+/// What a mailbox was called.
+pub fn called(mailbox: &SavedMailbox) -> String {
+    let names = [&mailbox.whose.address, &mailbox.whose.name];
+    let name = names.into_iter().find(|name| !name.is_empty());
+    name.cloned().unwrap_or_else(|| mailbox.id.0.to_string())
+}
+
+/// One mailbox of a point.
+pub fn mailbox(point: &Point, id: Uuid) -> Result<&SavedMailbox> {
+    offered(point)
+        .find(|one| one.id.0 == id)
+        .ok_or(BackupError::NoSuch("mailbox in this restore point"))
+}
+
+/// Whether each word is in one of the texts, without case.
+fn matcher(search: &str) -> impl Fn([&str; 2]) -> bool + use<> {
+    let words: Vec<_> = search.split_whitespace().take(16).map(str::to_lowercase).collect();
+    move |texts| {
+        let text = texts.join(" ").to_lowercase();
+        words.iter().all(|word| text.contains(word))
+    }
+}
+
+/// The mailboxes whose address or name has these words, by address.
+pub fn mailboxes(
+    directory: &Directory,
+    point: &Point,
+    search: &str,
+    (offset, limit): (usize, usize),
+) -> MailboxList {
+    let domains = offered(point).map(|one| one.whose.domain.clone());
+    let mut domains: Vec<_> = domains.filter(|domain| !domain.is_empty()).collect();
+    domains.sort_unstable();
+    domains.dedup();
+    let fits = matcher(search);
+    let mut all: Vec<_> =
+        offered(point).filter(|one| fits([&called(one), &one.whose.name])).collect();
+    all.sort_by_cached_key(|one| called(one));
+    let view = |one: &&SavedMailbox| MailboxView {
+        id: one.id.0,
+        address: called(one),
+        name: one.whose.name.clone(),
+        domain: one.whose.domain.clone(),
+        messages: one.messages,
+        bytes: one.bytes,
+        removed: directory.store_of(AccountId(one.id.0)).is_none(),
+    };
+    let items = all.iter().skip(offset).take(limit).map(view).collect();
+    MailboxList { at: point.info.at, domains, items, total: all.len() }
+}
+
+/// The folders of a mailbox, those of mail first.
+pub async fn folders(repository: &Repository, mailbox: &SavedMailbox) -> Result<Vec<FolderView>> {
+    let view = |one: &Shown| FolderView {
+        path: one.path().to_owned(),
+        name: one.name.clone(),
+        kind: one.kind,
+        items: one.count(),
+        bytes: one.saved.pieces.iter().map(|piece| piece.bytes).sum(),
+    };
+    Ok(shown(repository, mailbox).await?.iter().map(view).collect())
+}
+
+/// The items of one folder, or of all, whose sender or subject has these words.
+pub async fn items(
+    repository: &Repository,
+    mailbox: &SavedMailbox,
+    (path, search): (Option<&str>, &str),
+    (offset, limit): (usize, usize),
+) -> Result<ItemList> {
+    let mut folders = shown(repository, mailbox).await?;
+    folders.retain(|one| path.is_none_or(|path| one.path() == path));
+    if folders.is_empty() && path.is_some() {
+        return Err(BackupError::NoSuch("folder in this restore point"));
+    }
+    let (fits, page) = (matcher(search), offset..offset.saturating_add(limit));
+    let mut list = ItemList { items: Vec::new(), total: 0 };
+    for folder in &folders {
+        for piece in folder.saved.pieces.iter().rev() {
+            let end = list.total + piece.count as usize;
+            if search.trim().is_empty() && (end <= page.start || list.total >= page.end) {
+                list.total = end;
+                continue;
+            }
+            let items = repository.items(piece).await?;
+            for one in items.iter().rev().filter(|one| fits([&one.from, &one.subject])) {
+                if page.contains(&list.total) {
+                    let (path, folder) = (folder.path().to_owned(), folder.name.clone());
+                    list.items.push(Hit { path, folder, item: ItemView::of(one) });
+                }
+                list.total += 1;
+            }
+        }
+    }
+    Ok(list)
+}

@@ -1,0 +1,167 @@
+//! Restores over a real store, directory and repository.
+#![allow(clippy::unwrap_used)] // a test fails by panicking
+
+mod faults;
+mod mail;
+mod objects;
+
+use bytes::Bytes;
+use posthouse_cluster::{GroupId, Timestamp};
+use posthouse_store::{
+    BodyHash, FlagChange, Flags, FolderId, FolderUse, Keep, MailboxId, Message, NewItem, Pick,
+    Request, Response, UidSet,
+};
+
+use super::*;
+use crate::testing::{World, actor};
+
+struct Lab {
+    world: World,
+    restores: Restores,
+    anna: MailboxId,
+}
+
+/// Folder, bytes, flags and date.
+type Seen = (String, Bytes, (u8, Vec<String>), u64);
+
+fn new_item(subject: &str) -> NewItem {
+    let text = format!("From: Ben <ben@example.net>\r\nSubject: {subject}\r\n\r\nof {subject}\r\n");
+    let number = subject.bytes().map(u64::from).sum::<u64>();
+    let flags = Flags { system: (number % 8) as u8, keywords: vec![format!("K{}", number % 3)] };
+    NewItem {
+        message: Message(text.into()),
+        flags,
+        received: Timestamp(1_600_000_000_123 + number),
+    }
+}
+
+/// Added, changed, removed.
+fn deeds(report: &Option<Report>) -> [u64; 3] {
+    let counts = report.as_ref().unwrap().counts;
+    [counts.added, counts.changed, counts.removed]
+}
+
+impl Lab {
+    async fn new() -> Self {
+        let world = World::new().await;
+        let store = world.parts.stores.store(GroupId(1)).unwrap();
+        let stores = Stores::single_keeping(store, Keep { days: 30, held: false });
+        let restores = Restores::new(world.parts.directory.clone(), stores, world.plans.clone());
+        Self { anna: world.user("anna").await, world, restores }
+    }
+
+    fn live(&self, mailbox: MailboxId) -> Live<'_> {
+        Live::new(&self.restores.stores, mailbox.0)
+    }
+
+    /// Past the bin, so that only a restore puts anything there.
+    async fn ask(&self, request: Request) -> Response {
+        self.world.parts.stores.request(request).await.unwrap()
+    }
+
+    async fn add(&self, mailbox: MailboxId, folder: &str, subjects: &[&str]) {
+        let (name, purpose) = (folder.to_owned(), FolderUse::None);
+        self.ask(Request::CreateFolder { mailbox, name, purpose }).await;
+        let messages = subjects.iter().map(|subject| new_item(subject)).collect();
+        let added = self.ask(Request::Append { mailbox, folder: folder.into(), messages }).await;
+        assert!(matches!(added, Response::Appended { .. }), "{added:?}");
+    }
+
+    async fn folder(&self, mailbox: MailboxId, path: &str) -> FolderId {
+        self.live(mailbox).folders().await.unwrap().iter().find(|one| one.path == path).unwrap().id
+    }
+
+    async fn remove(&self, mailbox: MailboxId, path: &str, uids: (u32, u32)) {
+        let (folder, uids) = (self.folder(mailbox, path).await, UidSet(vec![uids]));
+        self.ask(Request::Remove { mailbox, folder, uids }).await;
+    }
+
+    async fn flag(&self, path: &str, uid: u32) {
+        let (mailbox, folder) = (self.anna, self.folder(self.anna, path).await);
+        let (uids, change) = (UidSet::from_uids([uid]), FlagChange::Replace);
+        let flags = Flags { system: Flags::DRAFT, keywords: vec!["Later".into()] };
+        self.ask(Request::SetFlags { mailbox, folder, uids, change, flags, unchanged_since: None })
+            .await;
+    }
+
+    /// All of a mailbox, sorted. Objects have no date.
+    async fn seen(&self, mailbox: MailboxId) -> Vec<Seen> {
+        let (live, mut all) = (self.live(mailbox), Vec::new());
+        for folder in live.folders().await.unwrap() {
+            for one in live.items(&folder).await.unwrap() {
+                let bytes = live.body(one.body).await.unwrap().unwrap();
+                let date = if one.object.is_some() { 0 } else { one.received.0 };
+                all.push((
+                    folder.name.clone(),
+                    bytes,
+                    (one.flags.system, one.flags.keywords),
+                    date,
+                ));
+            }
+        }
+        all.sort();
+        all
+    }
+
+    /// What is in the bin, sorted.
+    async fn binned(&self) -> Vec<BodyHash> {
+        let all = (Pick::default(), String::new());
+        let page = self.restores.stores.binned(self.anna, all, None, 100).await.unwrap();
+        let mut all: Vec<_> = page.items.iter().map(|one| one.body).collect();
+        all.sort();
+        all
+    }
+
+    fn order(&self, point: u64, folder: Option<&str>, way: Way) -> Order {
+        let (plan, mailbox, folder) = (self.world.plan, Some(self.anna.0), folder.map(Into::into));
+        Order { plan, point, mailbox, folder, way, ..Order::default() }
+    }
+
+    /// Lets a runner work until this holds, and drops it wherever it is then.
+    async fn until(&self, id: Uuid, holds: impl Fn(&RestoreView) -> bool) -> RestoreView {
+        let mut updates = self.restores.directory.updates();
+        let watch = async {
+            loop {
+                let view = self.restores.get(id).unwrap();
+                if holds(&view) {
+                    return view;
+                }
+                let _ = updates.recv().await;
+            }
+        };
+        tokio::select! {
+            biased;
+            view = watch => view,
+            () = run(self.restores.clone(), 1) => unreachable!(),
+        }
+    }
+
+    async fn preview(&self, order: Order) -> RestoreView {
+        let id = self.restores.prepare(actor(), order).await.unwrap().id;
+        self.until(id, |view| !view.state.is_open()).await
+    }
+
+    async fn finish(&self, id: Uuid) -> RestoreView {
+        self.restores.start(actor(), id).await.unwrap();
+        self.until(id, |view| !view.state.is_open()).await
+    }
+
+    /// One that has to do just what its preview says.
+    async fn restore(&self, order: Order) -> [u64; 3] {
+        let done = self.finish(self.preview(order).await.id).await;
+        assert_eq!(done.state, State::Done, "{done:?}");
+        assert_eq!(done.preview.as_ref().unwrap().counts, done.report.as_ref().unwrap().counts);
+        deeds(&done.report)
+    }
+
+    async fn refusal(&self, order: Order) -> String {
+        self.restores.prepare(actor(), order).await.unwrap_err().to_string()
+    }
+}
+
+fn hashes(texts: impl IntoIterator<Item = Bytes>) -> Vec<BodyHash> {
+    let mut all: Vec<_> =
+        texts.into_iter().map(|text| BodyHash(*blake3::hash(&text).as_bytes())).collect();
+    all.sort();
+    all
+}

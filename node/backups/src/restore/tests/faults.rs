@@ -1,0 +1,98 @@
+//! Nodes that die, places that fail, people who change their minds.
+
+use super::{super::jobs::Progress, *};
+
+/// Three portions in one folder, some of them twins; none of them is there now.
+async fn emptied(lab: &Lab) -> (u64, Vec<Seen>) {
+    let subjects: Vec<_> = (0..410).map(|number| format!("number {}", number % 390)).collect();
+    lab.add(lab.anna, "Work", &subjects.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    lab.add(lab.anna, "Work/Old", &["minutes"]).await;
+    let then = (lab.world.back_up().await, lab.seen(lab.anna).await);
+    lab.remove(lab.anna, "Work", (1, 410)).await;
+    lab.ask(Request::RemoveFolder { mailbox: lab.anna, name: "Work/Old".into() }).await;
+    then
+}
+
+fn step(lab: &Lab, id: Uuid) -> Option<jobs::Step> {
+    lab.restores.jobs().get(id, Part::Working).and_then(|progress: Progress| progress.step)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_whose_runner_dies_at_each_step_does_and_counts_everything_once() {
+    let lab = Lab::new().await;
+    let (point, then) = emptied(&lab).await;
+    lab.add(lab.anna, "Work", &["newer"]).await;
+    let id = lab.preview(lab.order(point, None, Way::Replace)).await.id;
+    let (mut view, mut deaths) = (lab.restores.start(actor(), id).await.unwrap(), 0);
+    while view.state.is_open() {
+        let last = step(&lab, id);
+        view = lab.until(id, |view| !view.state.is_open() || step(&lab, id) != last).await;
+        deaths += 1;
+    }
+    assert!(deaths > 3, "{deaths}");
+    assert_eq!((view.state, deeds(&view.report)), (State::Done, [411, 0, 1]));
+    assert_eq!(view.report.unwrap().counts, view.preview.unwrap().counts);
+    assert_eq!(lab.seen(lab.anna).await, then);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_nodes_that_both_think_that_they_lead_bring_everything_once() {
+    let lab = Lab::new().await;
+    let (point, then) = emptied(&lab).await;
+    let id = lab.preview(lab.order(point, None, Way::Missing)).await.id;
+    let (one, _) = tokio::join!(lab.finish(id), lab.finish(id));
+    assert_eq!(one.state, State::Done);
+    assert_eq!(lab.seen(lab.anna).await, then);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_waits_for_its_place_and_can_be_cancelled() {
+    let lab = Lab::new().await;
+    let (point, then) = emptied(&lab).await;
+    let first = lab.preview(lab.order(point, None, Way::Missing)).await.id;
+    let second = lab.preview(lab.order(point, None, Way::Missing)).await.id;
+    lab.restores.start(actor(), first).await.unwrap();
+    lab.until(first, |_| step(&lab, first).is_some()).await;
+    assert_eq!(lab.restores.cancel(actor(), first).await.unwrap().state, State::Cancelled);
+    assert!(lab.restores.start(actor(), first).await.is_err());
+    let stopped_at = step(&lab, first);
+
+    lab.world.place.0.lock().is_away = true;
+    lab.restores.start(actor(), second).await.unwrap();
+    let waiting =
+        |view: &RestoreView| view.report.as_ref().and_then(|report| report.waiting.clone());
+    let view = lab.until(second, |view| waiting(view).is_some()).await;
+    assert!(waiting(&view).unwrap().contains("no answer"));
+    lab.world.place.0.lock().is_away = false;
+    let view = lab.finish(second).await;
+    assert_eq!((view.state, waiting(&view), step(&lab, first)), (State::Done, None, stopped_at));
+    assert_eq!(lab.seen(lab.anna).await, then);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_a_damaged_backup_cannot_give_is_named_and_the_rest_comes_back() {
+    let lab = Lab::new().await;
+    lab.add(lab.anna, "Work", &["erased", "moved"]).await;
+    lab.world.back_up().await;
+    let first: Vec<_> = lab.world.place.0.lock().files.keys().cloned().collect();
+    lab.add(lab.anna, "Work", &["whole"]).await;
+    let point = lab.world.back_up().await;
+    lab.world
+        .place
+        .0
+        .lock()
+        .files
+        .retain(|path, _| !(path.starts_with("bodies/") && first.contains(path)));
+    let (folder, uids) = (lab.folder(lab.anna, "Work").await, UidSet::from_uids([2]));
+    lab.ask(Request::Move { mailbox: lab.anna, folder, uids, to: "INBOX".into() }).await;
+    lab.remove(lab.anna, "Work", (1, 3)).await;
+
+    let done = lab.finish(lab.preview(lab.order(point, None, Way::Replace)).await.id).await;
+    assert_eq!((done.state, deeds(&done.report)), (State::Incomplete, [2, 0, 1]));
+    let report = done.report.unwrap();
+    let named =
+        "anna@example.test, Work: number 1 (\"erased\" from Ben <ben@example.net>) is damaged";
+    assert!(matches!(&report.problems[..], [one] if one.starts_with(named)), "{report:?}");
+    let now: Vec<_> = lab.seen(lab.anna).await.into_iter().map(|one| (one.0, one.1)).collect();
+    assert_eq!(now, ["moved", "whole"].map(|one| ("Work".to_owned(), new_item(one).message.0)));
+}

@@ -1,0 +1,189 @@
+//! `posthouse backup restores`: following a restore, and saying what it would do or has done.
+
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use clap::Subcommand;
+use serde_json::{Value, json};
+
+use crate::cli::{
+    Session,
+    accounts::encode,
+    output::{Column, visible},
+    utc,
+};
+
+const LINES: &[Column] = &[
+    ("MAILBOX", "address"),
+    ("FOLDER", "name"),
+    ("ADD", "counts.added"),
+    ("CHANGE", "counts.changed"),
+    ("TO THE BIN", "counts.removed"),
+];
+const CHANGES: &[Column] =
+    &[("", "deed"), ("CAME", "item.received"), ("FROM", "item.from"), ("SUBJECT", "item.subject")];
+const RESTORES: &[Column] =
+    &[("ID", "id"), ("ASKED", "asked"), ("STATE", "state"), ("WHAT", "what")];
+
+/// What can be done with a restore.
+#[derive(Debug, Subcommand)]
+pub(in crate::cli) enum RestoresCommand {
+    /// Those of the last 30 days.
+    List,
+    /// The preview or the report of one.
+    Show {
+        /// Its id.
+        id: uuid::Uuid,
+    },
+    /// What one would add, change and remove, item by item.
+    Changes {
+        /// Its id.
+        id: uuid::Uuid,
+    },
+    /// Do what a preview has shown, or follow a restore that runs.
+    Start {
+        /// Its id.
+        id: uuid::Uuid,
+    },
+    /// Stop one. What it has brought back stays.
+    Cancel {
+        /// Its id.
+        id: uuid::Uuid,
+    },
+}
+
+pub(super) fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().chars().map(visible).collect()
+}
+
+pub(super) fn list(value: &Value) -> &[Value] {
+    value.as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+pub(super) async fn command(session: &Session, command: RestoresCommand) -> Result<()> {
+    match command {
+        RestoresCommand::List => {
+            session.print_list(&dated(session, session.get("restores").await?, "/asked"), RESTORES)
+        }
+        RestoresCommand::Show { id } => {
+            show(session, &session.get(&format!("restores/{id}")).await?)
+        }
+        RestoresCommand::Changes { id } => changes(session, &id.to_string()).await,
+        RestoresCommand::Start { id } => start(session, &id.to_string()).await,
+        RestoresCommand::Cancel { id } => {
+            show(session, &session.post(&format!("restores/{id}/cancel"), &json!({})).await?)
+        }
+    }
+}
+
+/// For a table: with a time in words.
+pub(super) fn dated(session: &Session, mut found: Value, time: &str) -> Value {
+    let items = found["items"].as_array_mut().filter(|_| !session.json);
+    for at in items.into_iter().flatten().filter_map(|one| one.pointer_mut(time)) {
+        *at = json!(utc(at.as_u64().unwrap_or_default()));
+    }
+    found
+}
+
+pub(super) async fn start(session: &Session, id: &str) -> Result<()> {
+    session.post(&format!("restores/{id}/start"), &json!({})).await?;
+    if !session.json {
+        say!("It goes on without this command; `posthouse backup restores cancel {id}` stops it.");
+    }
+    end(session, &follow(session, id).await?)
+}
+
+pub(super) fn end(session: &Session, restore: &Value) -> Result<()> {
+    show(session, restore)?;
+    if restore["state"] != "done" {
+        bail!("the restore is {}: not everything is back", text(&restore["state"]));
+    }
+    Ok(())
+}
+
+/// Until no node has work with it.
+pub(super) async fn follow(session: &Session, id: &str) -> Result<Value> {
+    let (mut pause, mut said) = (Duration::from_millis(20), String::new());
+    loop {
+        let restore = session.get(&format!("restores/{id}")).await?;
+        let report = match restore["state"].as_str() {
+            Some("previewing") => &restore["preview"],
+            Some("running") => &restore["report"],
+            _ => return Ok(restore),
+        };
+        let line = match report["waiting"].is_string() {
+            true => format!("… it waits: {}", text(&report["waiting"])),
+            false => {
+                let (done, all, added) =
+                    (&report["done"], &report["mailboxes"], &report["counts"]["added"]);
+                format!("… {done} of {all} mailboxes, {added} items")
+            }
+        };
+        if !session.json && report.is_object() && line != said {
+            eprintln!("{line}");
+        }
+        said = line;
+        tokio::time::sleep(pause).await;
+        pause = Duration::from_secs(1).min(pause * 5 / 4);
+    }
+}
+
+pub(super) fn show(session: &Session, restore: &Value) -> Result<()> {
+    if session.json {
+        return session.print_object(restore);
+    }
+    let at = utc(restore["at"].as_u64().unwrap_or_default());
+    say!("{} as of {at}: {}", text(&restore["what"]), text(&restore["state"]));
+    let is_preview = restore["report"].is_null();
+    let report = &restore[if is_preview { "preview" } else { "report" }];
+    if !list(&report["lines"]).is_empty() {
+        session.print_list(&report["lines"], LINES)?;
+    }
+    if report["more_lines"].as_u64() > Some(0) {
+        say!("(and more folders)");
+    }
+    let count = |name: &str| report["counts"][name].as_u64().unwrap_or_default();
+    let [added, changed, removed, same] = ["added", "changed", "removed", "same"].map(count);
+    let (lead, size) =
+        (if is_preview { "It would be" } else { "So far" }, count("bytes") / 1_000_000);
+    let lead = if is_preview || restore["state"] == "running" { lead } else { "In all" };
+    say!(
+        "{lead}: {added} added ({size} MB), {changed} changed, {removed} to the bin, {same} left as they are."
+    );
+    let problems = list(&report["problems"]).iter().chain([&report["waiting"], &report["error"]]);
+    for problem in problems.filter(|problem| problem.is_string()) {
+        say!("! {}", text(problem));
+    }
+    if report["more_problems"].as_u64() > Some(0) {
+        say!("! and {} more: the log of warnings has them", report["more_problems"]);
+    }
+    Ok(())
+}
+
+async fn changes(session: &Session, id: &str) -> Result<()> {
+    let mut all = Vec::new();
+    for line in list(&session.get(&format!("restores/{id}")).await?["preview"]["lines"]) {
+        let path = encode(line["path"].as_str().unwrap_or_default());
+        let path = format!(
+            "restores/{id}/changes?limit=1000&mailbox={}&path={path}",
+            text(&line["mailbox"])
+        );
+        let mut items = Vec::new();
+        loop {
+            let page = session.get(&format!("{path}&offset={}", items.len())).await?;
+            items.extend_from_slice(list(&page["items"]));
+            if list(&page["items"]).is_empty() || page["total"].as_u64() <= Some(items.len() as u64)
+            {
+                break;
+            }
+        }
+        let folder = json!({ "address": line["address"], "name": line["name"], "items": items });
+        if session.json {
+            all.push(folder);
+        } else {
+            say!("{}, {}:", text(&line["address"]), text(&line["name"]));
+            session.print_list(&dated(session, folder, "/item/received"), CHANGES)?;
+        }
+    }
+    if session.json { session.print_object(&json!(all)) } else { Ok(()) }
+}

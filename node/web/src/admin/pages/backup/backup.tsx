@@ -1,0 +1,58 @@
+import { Alert, Button, Stack } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api } from "../../../shared/api/client";
+import { Loaded } from "../../../shared/parts/feedback";
+import { Page } from "../../../shared/parts/page";
+import { useRights } from "../../../shared/session";
+import { Browse } from "./browse";
+import { type Plan, PlanCard } from "./plan";
+import { PlanEditor } from "./plan-editor";
+import { RestoreDialog, Restores } from "./restores";
+import { Last, Take } from "./take";
+
+export function BackupPage() {
+  const rights = useRights();
+  const status = useQuery({ queryKey: ["backups"], queryFn: () => api("get", "/backups"), refetchInterval: 5000 });
+  const plans = useQuery({
+    queryKey: ["backup-plans"],
+    queryFn: () => api("get", "/backup-plans"),
+    refetchInterval: ({ state }) => (state.data?.items.some((plan) => plan.asked.length > 0 || plan.progress) ? 700 : 5000),
+  });
+  const [edited, setEdited] = useState<{ plan?: Plan } | null>(null);
+  const [browsed, setBrowsed] = useState<Plan | null>(null);
+  const [restore, setRestore] = useState<string | null>(null);
+  const dialog = restore && <RestoreDialog id={restore} close={() => setRestore(null)} />;
+  if (browsed) {
+    return (
+      <Page title="Get something back" about={`From the backups “${browsed.name}”. You see what would happen before anything changes. What you look at is noted in the audit log.`}
+        actions={<Button variant="default" autoFocus onClick={() => setBrowsed(null)}>Back to the plans</Button>}>
+        <Browse plan={browsed.id} onRestore={setRestore} />
+        {dialog}
+      </Page>
+    );
+  }
+  const last = status.data?.last;
+  return (
+    <Page title="Backup" about="Users, settings, certificates and the mail of all stores, encrypted. A further node has a copy of everything, too, but it forgets what is deleted."
+      actions={rights.full && <Button onClick={() => setEdited({})}>Add a plan</Button>}>
+      <Loaded query={plans}>
+        {({ items }) => (
+          <Stack gap="lg">
+            {items.length === 0 && status.data && (
+              <Alert color="yellow" variant="light" title={last ? "No backups are made by themselves" : "No backup was taken so far"}>
+                A plan makes one each night. Let it go to another machine, best in another building.
+              </Alert>
+            )}
+            {items.map((plan) => <PlanCard key={plan.id} plan={plan} onEdit={() => setEdited({ plan })} onBrowse={() => setBrowsed(plan)} />)}
+          </Stack>
+        )}
+      </Loaded>
+      {rights.full && <Restores onOpen={setRestore} />}
+      {rights.full ? <Take last={last} /> : last && <Last last={last} />}
+      {edited && <PlanEditor before={edited.plan} close={() => setEdited(null)} />}
+      {dialog}
+    </Page>
+  );
+}

@@ -1,0 +1,162 @@
+// Looking into a restore point: its mailboxes, their folders, what is in them.
+
+import { Button, Group, NativeSelect, Stack, Text, TextInput, Title } from "@mantine/core";
+import { useDebouncedValue } from "@mantine/hooks";
+import { keepPreviousData, useQuery } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api, type Schemas } from "../../../shared/api/client";
+import { bytes, when } from "../../../shared/format";
+import { Empty, Loaded } from "../../../shared/parts/feedback";
+import { Listing, Pages } from "../../../shared/parts/listing";
+import { OrderDialog, type Wish } from "./order";
+import { counted } from "./plan";
+import { Take } from "./take";
+
+type Mailbox = Schemas["SavedMailbox"];
+type Folder = Schemas["SavedFolder"];
+/** A restore point, as the paths of the API name it. */
+type At = { id: string; point: number };
+
+const SIZE = 50;
+const KINDS: Record<Folder["kind"], string> = { mail: "Mail", calendar: "Calendar", tasks: "Tasks", contacts: "Address book", notes: "Notes" };
+/** Each look into a mailbox is a line of the audit log, and a point never changes. */
+const ONCE = { staleTime: Infinity };
+
+export function Browse({ plan, onRestore }: { plan: string; onRestore: (id: string) => void }) {
+  const points = useQuery({ queryKey: ["backup-points", plan], queryFn: () => api("get", "/backup-plans/{id}/points", { at: { id: plan } }) });
+  const [chosen, setChosen] = useState<number>();
+  const [mailbox, setMailbox] = useState<Mailbox>();
+  const [folder, setFolder] = useState<Folder>();
+  const [wish, setWish] = useState<Wish>();
+  return (
+    <Loaded query={points}>
+      {({ items }) => {
+        const point = chosen ?? items[0]?.id;
+        if (point === undefined) return <Empty title="There is no restore point yet">“Back up now” makes one.</Empty>;
+        const at = { id: plan, point };
+        const label = (one: Schemas["RestorePoint"]) => `${when(one.at)} (no. ${one.id}, ${counted(one.messages, "message")}${one.complete ? "" : ", not whole"})`;
+        return (
+          <Stack gap="lg">
+            <NativeSelect label="Restore point" maw={480} value={String(point)} data={items.map((one) => ({ value: String(one.id), label: label(one) }))}
+              onChange={(e) => setChosen(Number(e.currentTarget.value))} />
+            {mailbox ? (
+              <InMailbox key={`${point} ${folder?.path}`} at={at} mailbox={mailbox} folder={folder} onFolder={setFolder} onWish={setWish}
+                onBack={() => (folder ? setFolder(undefined) : setMailbox(undefined))} />
+            ) : (
+              <>
+                <Mailboxes key={point} at={at} onOpen={setMailbox} onWish={setWish} />
+                <Take of={{ plan, point }} />
+              </>
+            )}
+            {wish && <OrderDialog plan={plan} point={point} wish={wish} close={() => setWish(undefined)} onMade={(id) => { setWish(undefined); onRestore(id); }} />}
+          </Stack>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+/** Words to search for, and the page of what they find. */
+function useSearch() {
+  const [typed, setTyped] = useState("");
+  const [page, setPage] = useState(1);
+  const [search] = useDebouncedValue(typed.trim(), 400);
+  const field = (label: string) => <TextInput type="search" label={label} w={320} maw="100%" value={typed} onChange={(e) => { setTyped(e.currentTarget.value); setPage(1); }} />;
+  const pages = (total: number) => <Pages total={total} size={SIZE} page={page} onPage={setPage} />;
+  return { query: { search, offset: (page - 1) * SIZE, limit: SIZE }, field, pages };
+}
+
+function Mailboxes({ at, onOpen, onWish }: { at: At; onOpen: (mailbox: Mailbox) => void; onWish: (wish: Wish) => void }) {
+  const { query, field, pages } = useSearch();
+  const found = useQuery({
+    queryKey: ["saved-mailboxes", at, query],
+    queryFn: () => api("get", "/backup-plans/{id}/points/{point}/mailboxes", { at, query }),
+    placeholderData: keepPreviousData,
+  });
+  const domains = found.data?.domains ?? [];
+  return (
+    <Stack>
+      <Group justify="space-between" align="end">
+        {field("Address or name")}
+        {domains.length > 0 && <Button variant="default" onClick={() => onWish({ title: "all mailboxes of a domain", domains })}>Restore a whole domain</Button>}
+      </Group>
+      <Loaded query={found}>
+        {({ items, total }) => total === 0 ? <Empty title="No such mailbox in this restore point" /> : (
+          <>
+            <Listing label="Mailboxes" rows={items} rowKey={(one) => one.id} onOpen={onOpen}
+              columns={[
+                { title: "Mailbox", cell: (one) => one.address },
+                { title: "Name", cell: (one) => `${one.name}${one.removed ? " (removed since)" : ""}` },
+                { title: "Items", cell: (one) => one.messages.toLocaleString() },
+                { title: "Size", cell: (one) => bytes(one.bytes) },
+              ]} />
+            {pages(total)}
+          </>
+        )}
+      </Loaded>
+    </Stack>
+  );
+}
+
+function InMailbox(props: { at: At; mailbox: Mailbox; folder?: Folder; onFolder: (folder: Folder) => void; onBack: () => void; onWish: (wish: Wish) => void }) {
+  const { mailbox, folder, onWish } = props;
+  const at = { ...props.at, mailbox: mailbox.id };
+  const { query, field, pages } = useSearch();
+  const showsItems = Boolean(folder) || query.search !== "";
+  const folders = useQuery({ queryKey: ["saved-folders", at], queryFn: () => api("get", "/backup-plans/{id}/points/{point}/mailboxes/{mailbox}/folders", { at }), ...ONCE });
+  const items = useQuery({
+    queryKey: ["saved-items", at, folder?.path, query],
+    queryFn: () => api("get", "/backup-plans/{id}/points/{point}/mailboxes/{mailbox}/items", { at, query: { ...query, folder: folder?.path } }),
+    enabled: showsItems, placeholderData: keepPreviousData, ...ONCE,
+  });
+  const title = (hit: Schemas["SavedHit"]) => hit.item.subject || "(no subject)";
+  const button = (name: string, wish: Omit<Wish, "title">) => (
+    <Button size="compact-sm" variant="default" aria-label={`Restore ${name}`} onClick={() => onWish({ title: `“${name}”`, mailbox, ...wish })}>Restore</Button>
+  );
+  return (
+    <Stack>
+      <Group>
+        <Button variant="default" autoFocus onClick={props.onBack}>{folder ? "All folders" : "All mailboxes"}</Button>
+        <Title order={2} size="h4" className="wrap">{mailbox.address}{folder && ` › ${folder.name}`}</Title>
+      </Group>
+      <Group justify="space-between" align="end">
+        {field("Sender or subject")}
+        <Button onClick={() => onWish({ title: folder ? `“${folder.name}”` : mailbox.address, mailbox, folder: folder?.path })}>{folder ? "Restore this folder" : "Restore the whole mailbox"}</Button>
+      </Group>
+      {showsItems ? (
+        <Loaded query={items}>
+          {(found) => found.total === 0 ? <Empty title="Nothing is found">Try other words, or another restore point.</Empty> : (
+            <>
+              <Listing label="Items" rows={found.items} rowKey={(hit) => `${hit.path} ${hit.item.number}`}
+                columns={[
+                  { title: "Subject", cell: title },
+                  { title: "From", cell: (hit) => hit.item.from },
+                  { title: "Came", cell: (hit) => when(hit.item.received) },
+                  folder ? { title: "Size", cell: (hit) => bytes(hit.item.size) } : { title: "Folder", cell: (hit) => hit.folder },
+                  { title: "Action", cell: (hit) => button(title(hit), { folder: hit.path, items: [hit.item.number] }) },
+                ]} />
+              {pages(found.total)}
+            </>
+          )}
+        </Loaded>
+      ) : (
+        <Loaded query={folders}>
+          {(found) => (
+            <>
+              <Listing label="Folders" rows={found.items} rowKey={(one) => one.path} onOpen={props.onFolder}
+                columns={[
+                  { title: "Folder", cell: (one) => one.name },
+                  { title: "Kind", cell: (one) => KINDS[one.kind] },
+                  { title: "Items", cell: (one) => one.items.toLocaleString() },
+                  { title: "Size", cell: (one) => bytes(one.bytes) },
+                  { title: "Action", cell: (one) => button(one.name, { folder: one.path }) },
+                ]} />
+              <Text size="sm" c="dimmed">A folder comes back with those below it.</Text>
+            </>
+          )}
+        </Loaded>
+      )}
+    </Stack>
+  );
+}

@@ -1,0 +1,170 @@
+// Restores: the preview of one, its progress and its report, and the list of all.
+
+import { Alert, Button, Group, List, Progress, Stack, Text, Title } from "@mantine/core";
+import { keepPreviousData, useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api, type Schemas, sentence } from "../../../shared/api/client";
+import { bytes, when } from "../../../shared/format";
+import { Editor } from "../../../shared/parts/editor";
+import { Loaded } from "../../../shared/parts/feedback";
+import { Listing, Pages } from "../../../shared/parts/listing";
+import { WAYS } from "./order";
+import { counted } from "./plan";
+
+type Restore = Schemas["Restore"];
+type Report = Schemas["RestoreReport"];
+type Line = Schemas["RestoreLine"];
+
+const STATES: Record<Restore["state"], string> = {
+  previewing: "The preview is being made",
+  ready: "Nothing has changed yet",
+  running: "It is being restored",
+  done: "Everything is back",
+  incomplete: "Not everything is back",
+  failed: "It failed",
+  cancelled: "It was stopped",
+};
+const DEEDS: Record<Schemas["RestoreDeed"], string> = { add: "comes back", change: "becomes as it was", remove: "goes to the bin" };
+const SIZE = 20;
+
+const isOpen = (restore?: Restore) => restore?.state === "previewing" || restore?.state === "running";
+
+export function Restores({ onOpen }: { onOpen: (id: string) => void }) {
+  const [page, setPage] = useState(1);
+  const all = useQuery({ queryKey: ["restores"], queryFn: () => api("get", "/restores"), refetchInterval: 5000 });
+  if (all.isPending || all.data?.items.length === 0) return null;
+  return (
+    <Stack gap="sm">
+      <Title order={2} size="h4">Restores of the last 30 days</Title>
+      <Loaded query={all}>
+        {({ items }) => (
+          <>
+            <Listing label="Restores" rows={items.slice((page - 1) * 10, page * 10)} rowKey={(one) => one.id} onOpen={(one) => onOpen(one.id)}
+              columns={[
+                { title: "What", cell: (one) => one.what },
+                { title: "Asked", cell: (one) => when(one.asked) },
+                { title: "State", cell: (one) => STATES[one.state] },
+              ]} />
+            {items.length > 10 && <Pages total={items.length} size={10} page={page} onPage={setPage} />}
+          </>
+        )}
+      </Loaded>
+    </Stack>
+  );
+}
+
+export function RestoreDialog({ id, close }: { id: string; close: () => void }) {
+  const queries = useQueryClient();
+  const found = useQuery({
+    queryKey: ["restores", id],
+    queryFn: () => api("get", "/restores/{id}", { at: { id } }),
+    refetchInterval: ({ state }) => isOpen(state.data) && 500,
+  });
+  const act = useMutation({
+    mutationFn: (what: "start" | "cancel") => api("post", `/restores/{id}/${what}`, { at: { id } }),
+    onSuccess: () => queries.invalidateQueries({ queryKey: ["restores"] }),
+  });
+  const restore = found.data;
+  const counts = restore?.preview?.counts;
+  const hasWork = counts !== undefined && counts.added + counts.changed + counts.removed + counts.folders > 0;
+  const mayStart = restore?.state === "ready" && hasWork;
+  return (
+    <Editor title={restore?.state === "ready" || restore?.state === "previewing" ? "Preview" : "Restore"} opened keep onClose={close} error={act.error}
+      save="Restore now" busy={act.isPending} onSave={mayStart ? () => act.mutate("start") : undefined}
+      extra={isOpen(restore) && <Button color="red" variant="light" onClick={() => act.mutate("cancel")}>Stop it</Button>}>
+      <Loaded query={found}>
+        {(restore) => {
+          const report = restore.report ?? (restore.state === "running" ? undefined : restore.preview);
+          return (
+            <>
+              <Text className="wrap">{sentence(`${restore.what} as of ${when(restore.at)}`)} {WAYS[restore.order.way ?? "beside"].label}.</Text>
+              <Text fw={600} role="status">{restore.state === "ready" && !hasWork ? "There is nothing to bring back" : STATES[restore.state]}</Text>
+              {isOpen(restore) && <Progress aria-label="Progress" animated value={share(restore)} />}
+              {report && <Outcome report={report} isPreview={!restore.report} />}
+              {restore.state === "ready" && restore.preview && hasWork && <Lines id={id} preview={restore.preview} />}
+              {restore.state === "running" && <Text size="sm" c="dimmed">It goes on when you close this, and when a node fails.</Text>}
+            </>
+          );
+        }}
+      </Loaded>
+    </Editor>
+  );
+}
+
+/** How far it is, in percent. */
+function share({ state, preview, report }: Restore): number {
+  if (state === "previewing") return (100 * (preview?.done ?? 0)) / Math.max(preview?.mailboxes ?? 1, 1);
+  const work = (of?: Report | null) => (of ? of.counts.added + of.counts.changed + of.counts.removed + of.counts.lost : 0);
+  return Math.min(100, (100 * work(report)) / Math.max(work(preview), 1));
+}
+
+function Outcome({ report, isPreview }: { report: Report; isPreview: boolean }) {
+  const { added, changed, removed, same } = report.counts;
+  const [come, become, go] = isPreview ? ["to bring back", "to change", "for the bin"] : ["brought back", "changed", "put into the bin"];
+  return (
+    <>
+      <Text>
+        {counted(added, "item")} {come} ({bytes(report.counts.bytes)}), {changed.toLocaleString()} {become}, {removed.toLocaleString()} {go}, {same.toLocaleString()} left as they are.
+      </Text>
+      {report.error && <Alert color="red" variant="light" title={sentence(report.error)} />}
+      {report.waiting && <Alert color="yellow" variant="light" title="It waits, and is tried again by itself">{sentence(report.waiting)}</Alert>}
+      {report.problems.length > 0 && (
+        <Alert color="yellow" variant="light" title={isPreview ? "This would not come back" : "This did not come back"}>
+          <List size="sm">
+            {report.problems.map((problem) => <List.Item key={problem} className="wrap">{problem}</List.Item>)}
+            {report.more_problems > 0 && <List.Item>And {report.more_problems.toLocaleString()} more: System › Log has them.</List.Item>}
+          </List>
+        </Alert>
+      )}
+    </>
+  );
+}
+
+function Lines({ id, preview }: { id: string; preview: Report }) {
+  const [line, setLine] = useState<Line>();
+  if (line) return <Changes id={id} line={line} back={() => setLine(undefined)} />;
+  return (
+    <>
+      <Listing label="Folders that change" rows={preview.lines} rowKey={(one) => `${one.mailbox} ${one.path}`} onOpen={setLine}
+        columns={[
+          { title: "Folder", cell: (one) => (preview.mailboxes > 1 ? `${one.address} › ${one.name}` : one.name) },
+          { title: "Back", cell: (one) => one.counts.added.toLocaleString() },
+          { title: "Changed", cell: (one) => one.counts.changed.toLocaleString() },
+          { title: "To the bin", cell: (one) => one.counts.removed.toLocaleString() },
+        ]} />
+      <Text size="sm" c="dimmed">
+        {preview.more_lines > 0 && "More folders change than are listed; the preview of one mailbox shows its own. "}
+        Open a folder to see each item. What comes or changes after this preview is left alone.
+      </Text>
+    </>
+  );
+}
+
+function Changes({ id, line, back }: { id: string; line: Line; back: () => void }) {
+  const [page, setPage] = useState(1);
+  const query = { mailbox: line.mailbox, path: line.path, offset: (page - 1) * SIZE, limit: SIZE };
+  const found = useQuery({
+    queryKey: ["restore-changes", id, query],
+    queryFn: () => api("get", "/restores/{id}/changes", { at: { id }, query }),
+    placeholderData: keepPreviousData, refetchOnWindowFocus: false,
+  });
+  return (
+    <>
+      <Group><Button variant="default" autoFocus onClick={back}>All folders</Button><Text fw={600} className="wrap">{line.name}</Text></Group>
+      <Loaded query={found}>
+        {({ items, total }) => (
+          <>
+            <Listing label="Items that change" rows={items} rowKey={(one) => `${one.deed} ${one.item.number}`}
+              columns={[
+                { title: "Subject", cell: (one) => one.item.subject || "(no subject)" },
+                { title: "From", cell: (one) => one.item.from },
+                { title: "It", cell: (one) => DEEDS[one.deed] },
+              ]} />
+            <Pages total={total} size={SIZE} page={page} onPage={setPage} />
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}

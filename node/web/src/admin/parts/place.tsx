@@ -1,0 +1,94 @@
+// Where files lie: a folder of the node, a share, or a bucket.
+
+import { Alert, Button, Checkbox, Group, NativeSelect, NumberInput, PasswordInput, SimpleGrid, Stack, Text, TextInput } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
+
+import { api, type Schemas, sentence } from "../../shared/api/client";
+import { fieldError, ProblemAlert } from "../../shared/parts/feedback";
+
+type Location = Schemas["PlaceLocation"];
+
+export interface Place {
+  location: Location;
+  /** Password of the share, or secret key of S3; empty where the one that is kept stays. */
+  secret: string;
+}
+
+const KINDS: Record<Location["kind"], [label: string, blank: Location]> = {
+  folder: ["A folder of the node", { kind: "folder", path: "" }],
+  smb: ["A share of Windows or a NAS (SMB)", { kind: "smb", host: "", share: "", path: "", user: "" }],
+  nfs: ["An export of NFS", { kind: "nfs", host: "", export: "", path: "" }],
+  s3: ["A bucket (S3)", { kind: "s3", endpoint: "", region: "", bucket: "", path: "", access_key: "", host_style: false }],
+};
+
+export const NEW_PLACE: Place = { location: KINDS.folder[1], secret: "" };
+
+/** The fields of a place, and a button that tries it. `writes`: it has to take files, too. `hasSecret`: one is kept. */
+export function PlaceFields(props: { value: Place; onChange: (place: Place) => void; error?: unknown; writes?: boolean; hasSecret?: boolean }) {
+  const { location, secret } = props.value;
+  const trial = useMutation({ mutationFn: () => api("post", "/places/trial", { body: { location, secret, writes: props.writes ?? false } }) });
+  const change = (place: Partial<Place>) => {
+    trial.reset();
+    props.onChange({ ...props.value, ...place });
+  };
+  const set = (fields: object) => change({ location: { ...location, ...fields } });
+  const values: Record<string, unknown> = location;
+  const text = (field: string, label: string, description?: string, more: (value: string) => object = () => ({})) => (
+    <TextInput key={field} label={label} description={description} value={String(values[field] ?? "")} autoCapitalize="none" spellCheck={false}
+      onChange={(e) => set({ [field]: e.currentTarget.value, ...more(e.currentTarget.value) })} />
+  );
+  const number = (field: string, label: string, placeholder: string) => (
+    <NumberInput key={field} label={label} placeholder={placeholder} value={(values[field] as number | null) ?? ""} min={0} allowDecimal={false} hideControls
+      onChange={(value) => set({ [field]: value === "" ? null : Number(value) })} />
+  );
+  const password = (label: string) => (
+    <PasswordInput label={label} description={props.hasSecret ? "Empty: as before, unless the place changes" : undefined} value={secret} autoComplete="new-password"
+      error={fieldError(props.error, "secret")} onChange={(e) => change({ secret: e.currentTarget.value })} />
+  );
+  const tried = trial.data;
+  return (
+    <Stack gap="sm">
+      <NativeSelect label="Kind of place" value={location.kind} data={Object.entries(KINDS).map(([value, [label]]) => ({ value, label }))}
+        onChange={(e) => change({ location: KINDS[e.currentTarget.value as Location["kind"]][1], secret: "" })} />
+      {/* the node notes the mount anew for another path */}
+      {location.kind === "folder" && text("path", "Path", "It must be there, and in a cluster the same on every node.", () => ({ mount: null }))}
+      {location.kind === "smb" && (
+        <SimpleGrid cols={{ base: 1, xs: 2 }} style={{ alignItems: "end" }}>
+          {text("host", "Server")}{number("port", "Port", "445")}{text("share", "Share")}{text("path", "Folder in it")}
+          {text("user", "User", "name, DOMAIN\\name or name@domain")}{password("Password of the share")}
+        </SimpleGrid>
+      )}
+      {location.kind === "nfs" && (
+        <SimpleGrid cols={{ base: 1, xs: 2 }} style={{ alignItems: "end" }}>
+          {text("host", "Server")}{text("export", "Exported path")}{text("path", "Folder in it")}{number("port", "Port", "As the server says")}
+          {number("uid", "User number", "65534")}{number("gid", "Group number", "65534")}{number("mount_port", "Port of the mount service", "As the server says")}
+        </SimpleGrid>
+      )}
+      {location.kind === "s3" && (
+        <>
+          <SimpleGrid cols={{ base: 1, xs: 2 }} style={{ alignItems: "end" }}>
+            {text("endpoint", "Address", "https://host, without the bucket")}{text("region", "Region", "Empty: us-east-1")}{text("bucket", "Bucket")}{text("path", "Folder in it")}
+            {text("access_key", "Access key")}{password("Secret key")}
+          </SimpleGrid>
+          {text("fingerprint", "Fingerprint of its certificate", "Only if no known authority vouches for it", (value) => ({ fingerprint: value || null }))}
+          <Checkbox label="The bucket is part of the host name" checked={location.host_style ?? false} onChange={(e) => set({ host_style: e.currentTarget.checked })} />
+        </>
+      )}
+      <Group><Button variant="default" loading={trial.isPending} onClick={() => trial.mutate()}>Try it</Button></Group>
+      <ProblemAlert error={trial.error} />
+      {tried && !tried.problem && (
+        <Alert color="green" variant="light" role="status" title={props.writes ? "This node can write and read there" : "This node can read there"}>
+          {tried.entries === 0 ? "It is empty." : `It has ${tried.entries} files and folders.`}
+        </Alert>
+      )}
+      {tried?.problem && (
+        <Alert color="red" variant="light" title={sentence(tried.problem)}>
+          <Stack gap="xs" align="flex-start">
+            <Text size="sm">{sentence(tried.remedy ?? "")}</Text>
+            {tried.fingerprint && <Button variant="default" onClick={() => set({ fingerprint: tried.fingerprint })}>Trust this certificate</Button>}
+          </Stack>
+        </Alert>
+      )}
+    </Stack>
+  );
+}
