@@ -28,7 +28,7 @@ pub use parts::Parts;
 pub use plans::Plans;
 pub use repository::{
     Address, Holder, Piece, Point, PointInfo, Repository, SavedFolder, SavedItem, SavedMailbox,
-    Whose,
+    Whose, fuzz,
 };
 pub use retention::Retention;
 pub use runner::{Runner, Starter};

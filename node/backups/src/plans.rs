@@ -205,6 +205,9 @@ impl Plans {
         if before.is_some() && passphrase.is_some() {
             text.push_str(", under another passphrase");
         }
+        if plan.paused && before.is_some_and(|before| !before.paused) {
+            self.change(actor.clone(), self.unwishing(id)).await?;
+        }
         self.put(actor, &plan, text).await?;
         Ok(self.view_of(plan))
     }

@@ -135,6 +135,20 @@ impl Repository {
     }
 }
 
+/// Reads any bytes as what anybody can put at a place: names, a wrapped key, the table of a pack. None passes for ours.
+#[doc(hidden)]
+pub fn fuzz(data: &[u8]) {
+    let (key, text) = (Key::random(), String::from_utf8_lossy(data));
+    let (folder, name) = text.rsplit_once('/').unwrap_or_default();
+    assert!(pack::PackFile::parse(folder, name).is_none_or(|file| file.path() == text));
+    let _ = Turn::parse(name);
+    let summed = [data, blake3::hash(data).as_bytes()].concat();
+    assert!(
+        !keys::Wrapped::read(&summed).is_ok_and(|read| read.is_some_and(|one| key.is_in(&one)))
+    );
+    assert!(key.of_file(name).is_ok_and(|key| pack::table(&key, data).is_none()));
+}
+
 /// A folder that is not there is empty.
 async fn list(place: &dyn Place, folder: &str) -> Result<Vec<Entry>> {
     match place.list(folder).await {

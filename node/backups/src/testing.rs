@@ -6,7 +6,7 @@ use std::{
     path::Path,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -286,7 +286,7 @@ impl Place for Faulty {
 }
 
 /// Shows a time that the test sets, and a millisecond more at each look. Only plans see it.
-struct Calendar(Arc<dyn Clock>, Arc<AtomicU64>);
+struct Calendar(Arc<dyn Clock>, Arc<AtomicU64>, Arc<AtomicBool>);
 
 impl Clock for Calendar {
     fn now(&self) -> Timestamp {
@@ -294,7 +294,10 @@ impl Clock for Calendar {
     }
 
     fn monotonic(&self) -> Duration {
-        self.0.monotonic()
+        match self.2.load(Ordering::Relaxed) {
+            true => Duration::from_secs(61 * self.now().0),
+            false => self.0.monotonic(),
+        }
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<()> {
@@ -309,6 +312,8 @@ pub(crate) struct World {
     pub(crate) runner: Runner,
     pub(crate) place: Arc<Faulty>,
     time: Arc<AtomicU64>,
+    /// A minute passes at each look of somebody who waits.
+    pub(crate) hurry: Arc<AtomicBool>,
     pub(crate) node: Node,
     pub(crate) folder: tempfile::TempDir,
 }
@@ -343,7 +348,8 @@ impl World {
         place: Arc<Faulty>,
     ) -> Self {
         let time = Arc::new(AtomicU64::new((parts.env.clock.now().0 / DAY + 1) * DAY + DAY / 2));
-        parts.env.clock = Arc::new(Calendar(parts.env.clock.clone(), time.clone()));
+        let hurry = Arc::<AtomicBool>::default();
+        parts.env.clock = Arc::new(Calendar(parts.env.clock.clone(), time.clone(), hurry.clone()));
         let mut plans = Plans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
         let (opened, of_start) = (place.clone(), parts.clone());
         plans.opener = Arc::new(move |_, _| Ok(opened.clone()));
@@ -353,7 +359,7 @@ impl World {
             Runner::new(parts.clone(), plans.clone(), folder.path().join("backups"), starter);
         runner.sizes = (64 << 10, 1 << 20);
         let plan = plans.list().first().map(|plan| plan.id).unwrap_or_default();
-        Self { parts, plans, plan, runner, place, time, node, folder }
+        Self { parts, plans, plan, runner, place, time, hurry, node, folder }
     }
 
     pub(crate) fn pass(&self, milliseconds: u64) {

@@ -2,6 +2,7 @@
 
 mod faults;
 mod points;
+mod stores;
 mod times;
 
 use std::collections::BTreeSet;

@@ -87,6 +87,10 @@ impl Plans {
         self.noting(plan, WISHES[job as usize], Some(&self.env.random.u64()))
     }
 
+    pub(super) fn unwishing(&self, plan: Uuid) -> Vec<Change> {
+        WISHES.iter().map(|what| self.noting::<()>(plan, *what, None)).collect()
+    }
+
     pub(super) fn forgetting(&self, plan: Uuid) -> Vec<Change> {
         let all = [STATE, PROGRESS].into_iter().chain(WISHES);
         all.map(|what| self.noting::<()>(plan, what, None)).collect()

@@ -31,7 +31,7 @@ pub(crate) struct Turn {
 }
 
 impl Turn {
-    fn parse(name: &str) -> Option<Self> {
+    pub(super) fn parse(name: &str) -> Option<Self> {
         let mut parts = name.split('-');
         let number = u64::from(parts.next()?.parse::<u32>().ok()?);
         let cluster = u128::from_str_radix(parts.next()?, 16).ok()?;

@@ -162,6 +162,8 @@ mod tests {
         fn files_of_others_are_not_taken_for_ours(name in "[0-9a-f+-]{0,44}", bytes in any::<Vec<u8>>()) {
             prop_assert_eq!(PackFile::parse("bodies/zz", &name), None);
             prop_assert_eq!(Wrapped::read(&bytes), Ok(None));
+            crate::fuzz(&[b"posthouse repository 1\r\n", bytes.as_slice()].concat());
+            crate::fuzz(format!("bodies/00/{name}").as_bytes());
         }
     }
 }

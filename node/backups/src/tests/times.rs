@@ -52,6 +52,7 @@ async fn a_place_that_is_away_for_a_week_is_told_once_and_the_run_is_made_up() {
     // no node has run it
     world.pass(DAY + 2 * HOUR);
     assert_eq!(world.plans.troubles()[0].title, "A backup is missing");
+    world.plans.ask(actor(), world.plan, crate::Job::Backup).await.unwrap();
     world
         .plans
         .save(actor(), Some(world.plan), PlanInput { paused: true, ..input() })

@@ -239,7 +239,8 @@ pub(super) fn print_points(points: &[PointInfo], json: bool) -> Result<()> {
 
 /// Asks for a job and waits for its end. The node goes on if nobody waits any more.
 pub(super) async fn perform(session: &Session, which: &Which, job: Job) -> Result<()> {
-    let path = format!("backup-plans/{}", find(session, which.plan.as_deref()).await?.id);
+    let before = find(session, which.plan.as_deref()).await?;
+    let path = format!("backup-plans/{}", before.id);
     let what = if job == Job::Backup { "runs" } else { "rehearsals" };
     let mut plan: PlanView =
         serde_json::from_value(session.post(&format!("{path}/{what}"), &json!({})).await?)?;
@@ -263,6 +264,8 @@ pub(super) async fn perform(session: &Session, which: &Which, job: Job) -> Resul
             told = plan.progress.clone();
         }
     }
+    let is_new = (&plan.last, &plan.rehearsal) != (&before.last, &before.rehearsal);
+    ensure!(is_new, "it was stopped: somebody has paused the plan");
     match job {
         Job::Backup => tell_run(session, &plan.last.context("the node's answer makes no sense")?),
         Job::Rehearsal => {
