@@ -321,6 +321,36 @@ fn the_webmail_loads_little_and_works_without_a_connection() -> Result<()> {
 }
 
 #[test]
+fn a_restore_point_is_fetched_by_the_set_up_page() -> Result<()> {
+    install()?;
+    let mut node = TestNode::start()?;
+    let [place, file] =
+        ["place", "passphrase"].map(|name| node.scratch().join(name).display().to_string());
+    std::fs::create_dir(&place)?;
+    std::fs::write(&file, "canary of a plan")?;
+    node.json(["backup", "plan", "add", "nightly", "--to", &place, "--passphrase-file", &file])?;
+    node.json(["backup", "now"])?;
+    let then = node.json(["user", "list"])?["total"].clone();
+    node.json(["demo", "users", "1"])?;
+    ensure!(node.json(["user", "list"])?["total"] != then, "nobody was added");
+    node.json(["backup", "now"])?;
+    node.kill()?;
+    let blank = TestNode::with(NodeOptions { no_answers: true, ..NodeOptions::default() })?;
+    let mut command = scenarios("backup-place.test.js");
+    command
+        .env("POSTHOUSE_PLACE", &place)
+        .env("POSTHOUSE_PASSPHRASE", "canary of a plan")
+        .env("POSTHOUSE_SETUP_URL", address(&blank)?)
+        .env("POSTHOUSE_SETUP_CODE", setup_code(&blank)?);
+    run(&mut command, "the restore point").with_context(|| blank.log())?;
+    let patience = std::time::Duration::from_secs(60);
+    let users = posthouse_tests::cluster::wait(patience, || blank.json(["user", "list"]))?;
+    ensure!(users["total"] == then, "another point has come back");
+    ensure!(!blank.log().contains("canary"), "the passphrase is in the log");
+    Ok(())
+}
+
+#[test]
 fn a_backup_is_taken_and_restored_in_the_browser() -> Result<()> {
     install()?;
     let node = TestNode::start()?;

@@ -23,8 +23,8 @@ const KINDS: Record<Location["kind"], [label: string, blank: Location]> = {
 
 export const NEW_PLACE: Place = { location: KINDS.folder[1], secret: "" };
 
-/** The fields of a place, and a button that tries it. `writes`: it has to take files, too. `hasSecret`: one is kept. */
-export function PlaceFields(props: { value: Place; onChange: (place: Place) => void; error?: unknown; writes?: boolean; hasSecret?: boolean }) {
+/** The fields of a place, and a button that tries it. `writes`: it has to take files, too. `hasSecret`: one is kept. `noTrial`: no button. */
+export function PlaceFields(props: { value: Place; onChange: (place: Place) => void; error?: unknown; writes?: boolean; hasSecret?: boolean; noTrial?: boolean }) {
   const { location, secret } = props.value;
   const trial = useMutation({ mutationFn: () => api("post", "/places/trial", { body: { location, secret, writes: props.writes ?? false } }) });
   const change = (place: Partial<Place>) => {
@@ -74,7 +74,7 @@ export function PlaceFields(props: { value: Place; onChange: (place: Place) => v
           <Checkbox label="The bucket is part of the host name" checked={location.host_style ?? false} onChange={(e) => set({ host_style: e.currentTarget.checked })} />
         </>
       )}
-      <Group><Button variant="default" loading={trial.isPending} onClick={() => trial.mutate()}>Try it</Button></Group>
+      {!props.noTrial && <Group><Button variant="default" loading={trial.isPending} onClick={() => trial.mutate()}>Try it</Button></Group>}
       <ProblemAlert error={trial.error} />
       {tried && !tried.problem && (
         <Alert color="green" variant="light" role="status" title={props.writes ? "This node can write and read there" : "This node can read there"}>

@@ -136,6 +136,16 @@ export interface SetupRestored {
   /** With the last part: the host name that this node has taken over. */
   host?: string;
 }
+/** POST /api/v1/setup/restore/point with location, secret, passphrase and point begins to fetch a restore point; GET says how far it is.
+ *  POST /api/v1/setup/restore/points with the first three lists those of a place. */
+export interface SetupFetching {
+  /** Bytes of messages that are back. */
+  bytes: number;
+  /** At the end: the host name that this node has taken over. */
+  host: string | null;
+  /** What was missing or damaged at the place. */
+  lost: string[];
+}
 export interface SetupDone {
   done: true;
   /** Where the administrator signs on, such as https://mail.example.test/. */

@@ -1,6 +1,8 @@
+import type { Schemas } from "../../../shared/api/client";
 import type { SetupAnswers, SetupCheck, SetupDirectory, SetupDirectoryJoin, SetupJoin, SetupState } from "../../../shared/api/setup";
 import { lines } from "../../../shared/format";
 import { type DirectoryForm, directoryInput, newDirectory } from "../../parts/directory";
+import type { Place } from "../../parts/place";
 import { passwordProblem } from "../../../shared/parts/password";
 
 /** What a node can become. */
@@ -12,6 +14,10 @@ export interface Answers {
   /** The backup to restore, and what opens it. */
   backup: File | null;
   passphrase: string;
+  /** Instead of a file: the place of a plan, its restore points once they were looked for, and the chosen one. */
+  place: Place | null;
+  points: Schemas["RestorePoint"][] | null;
+  point: number | null;
   /** The invitation's code, as it was typed. */
   code: string;
   /** The last code that was found to be one, and the addresses in it. */
@@ -56,6 +62,9 @@ export function firstAnswers(state: SetupState): Answers {
     choice: "new_domain",
     backup: null,
     passphrase: "",
+    place: null,
+    points: null,
+    point: null,
     code: "",
     known: null,
     site: "",
@@ -94,6 +103,7 @@ const LINK = /^(\[[0-9a-f:.]+\]|[a-z0-9.-]+):[1-9][0-9]{0,4}$/i;
 /** What is missing in each step, in words. */
 export const missing = {
   restore(answers: Answers): string {
+    if (answers.place) return answers.point === null ? "Look for restore points first." : "";
     if (!answers.backup) return "Choose the file with the backup.";
     return answers.passphrase === "" ? "The passphrase of the backup is missing." : "";
   },

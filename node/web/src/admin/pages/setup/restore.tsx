@@ -1,7 +1,11 @@
-import { FileInput, PasswordInput, Progress, Text } from "@mantine/core";
+import { Button, FileInput, Group, NativeSelect, PasswordInput, Progress, Radio, Text } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
 
-import { Problem, request } from "../../../shared/api/client";
-import type { SetupDone, SetupRestore, SetupRestored } from "../../../shared/api/setup";
+import { Problem, request, type Schemas } from "../../../shared/api/client";
+import type { SetupDone, SetupFetching, SetupRestore, SetupRestored } from "../../../shared/api/setup";
+import { bytes, when } from "../../../shared/format";
+import { ProblemAlert } from "../../../shared/parts/feedback";
+import { NEW_PLACE, PlaceFields } from "../../parts/place";
 import type { Answers } from "./answers";
 import type { StepProps } from "./wizard";
 
@@ -11,14 +15,35 @@ const PART = 1 << 20;
 const TRIES = 60;
 const PAUSE = 2000;
 
-/** The file and what opens it. Nothing is sent before "Restore now". */
+const shown = (point: Schemas["RestorePoint"]) => `${when(point.at)}: ${point.mailboxes} mailboxes, ${bytes(point.bytes)}${point.complete ? "" : ", not complete"}`;
+
+/** The file or the place, and what opens it. Nothing is changed before "Restore now". */
 export function RestoreStep({ answers, set }: StepProps) {
+  const { place, passphrase, points, point } = answers;
+  const look = useMutation({ mutationFn: () => request<{ items: Schemas["RestorePoint"][] }>("post", "/setup/restore/points", { ...place, passphrase }) });
+  const change = (part: Partial<Answers>) => {
+    // an answer that is on its way is one to another question
+    look.reset();
+    set({ ...answers, ...part, points: null, point: null });
+  };
+  const find = () => look.mutate(undefined, { onSuccess: ({ items }) => set({ ...answers, points: items, point: items[0]?.id ?? null }) });
   return (
     <>
       <Text>This node becomes the first one of the domain, under the host name of the node that made the backup. All nodes of then must be off for good.</Text>
-      <FileInput label="Backup" placeholder="Choose the file" value={answers.backup} onChange={(backup) => set({ ...answers, backup })} required clearable />
-      <PasswordInput label="Its passphrase" value={answers.passphrase} required onChange={(e) => set({ ...answers, passphrase: e.currentTarget.value })}
-        autoComplete="off" />
+      <Radio.Group label="Where the backup is" value={place ? "place" : "file"} onChange={(kind) => change({ place: kind === "place" ? NEW_PLACE : null })}>
+        <Group mt={4}><Radio value="file" label="In one file" /><Radio value="place" label="At the place of a plan" /></Group>
+      </Radio.Group>
+      {place
+        ? <PlaceFields value={place} onChange={(place) => change({ place })} noTrial />
+        : <FileInput label="Backup" placeholder="Choose the file" value={answers.backup} onChange={(backup) => change({ backup })} required clearable />}
+      <PasswordInput label="Its passphrase" value={passphrase} required onChange={(e) => change({ passphrase: e.currentTarget.value })} autoComplete="off" />
+      {place && <Group><Button variant="default" loading={look.isPending} onClick={find}>Look for restore points</Button></Group>}
+      <ProblemAlert error={look.error} />
+      {points?.length === 0 && <Text role="status">No backup was made to its end there.</Text>}
+      {points && point !== null && (
+        <NativeSelect label="Restore point" value={String(point)} data={points.map((one) => ({ value: String(one.id), label: shown(one) }))}
+          onChange={(e) => set({ ...answers, point: Number(e.currentTarget.value) })} />
+      )}
     </>
   );
 }
@@ -32,11 +57,11 @@ export function Restoring({ percent }: { percent: number }) {
   );
 }
 
-/** Sends a part again when the line breaks: the node knows what it has. */
-async function send(file: File, offset: number): Promise<SetupRestored> {
+/** Asks again when the line breaks: the node knows how far it is. */
+async function patiently<T>(method: string, path: string, body?: Blob): Promise<T> {
   for (let tries = 1; ; tries += 1) {
     try {
-      return await request<SetupRestored>("put", `/setup/restore/file?offset=${offset}`, file.slice(offset, offset + PART));
+      return await request<T>(method, path, body);
     } catch (error) {
       const passes = error instanceof Problem && (error.status === 0 || error.status === 503);
       if (!passes || tries >= TRIES) throw error;
@@ -45,16 +70,30 @@ async function send(file: File, offset: number): Promise<SetupRestored> {
   }
 }
 
+const NEXT = ["Sign on with an account of the domain, as it was then.", "Let the other machines of then stay off, and invite new nodes on the page Cluster."];
+
+/** The node fetches the point itself, and answers each question after two seconds at most. */
+async function restorePoint({ place, passphrase, points, point }: Answers, told: (percent: number) => void): Promise<SetupDone> {
+  const all = points?.find((one) => one.id === point)?.bytes || 1;
+  let state = await request<SetupFetching>("post", "/setup/restore/point", { ...place, passphrase, point });
+  while (!state.host) {
+    state = await patiently<SetupFetching>("get", "/setup/restore/point");
+    told((100 * state.bytes) / all);
+  }
+  const warnings = state.lost.slice(0, 20).map((what) => `Missing or damaged at the place: ${what}`);
+  return { done: true, address: `https://${state.host}/`, warnings, next: [...NEXT, "Take the plans over on the page Backup: until then no backups are made."] };
+}
+
 /** Sends the backup in parts, which the node reads as they come; `told` hears how much it has. */
 export async function restore(answers: Answers, told: (percent: number) => void): Promise<SetupDone> {
+  if (answers.place) return restorePoint(answers, told);
   const file = answers.backup;
   if (!file) throw new Error("no file was chosen");
   const begin: SetupRestore = { passphrase: answers.passphrase, size: file.size };
   let state = await request<SetupRestored>("post", "/setup/restore", begin);
   while (!state.host) {
-    state = await send(file, state.received);
+    state = await patiently<SetupRestored>("put", `/setup/restore/file?offset=${state.received}`, file.slice(state.received, state.received + PART));
     told((100 * state.received) / file.size);
   }
-  const next = ["Sign on with an account of the domain, as it was then.", "Let the other machines of then stay off, and invite new nodes on the page Cluster."];
-  return { done: true, address: `https://${state.host}/`, warnings: [], next };
+  return { done: true, address: `https://${state.host}/`, warnings: [], next: NEXT };
 }
