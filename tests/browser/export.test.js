@@ -8,11 +8,11 @@ import { after, before, test } from "node:test";
 import { DESK, finish, launch, need, open, shot, signOn } from "./browser.js";
 
 const URL = need("POSTHOUSE_URL");
-const ZIMBRA = `# name anna@example.test
+const ZIMBRA = `# name erika@example.test
 zimbraAccountStatus: active
 
 # distributionList all@example.test memberCount=1
-zimbraMailForwardingAddress: anna@example.test
+zimbraMailForwardingAddress: erika@example.test
 `;
 
 let browser;
@@ -41,13 +41,13 @@ test("lists come in, and mailboxes go out", async () => {
   await page.getByText("1 user, 1 group were made").waitFor();
 
   await page.goto(`${URL}/users`);
-  await page.getByRole("button", { name: "anna", exact: true }).click();
+  await page.getByRole("button", { name: "erika", exact: true }).click();
   await page.getByRole("tab", { name: "Sharing" }).click();
-  await saves(page, "Export as Maildir", "anna@example.test.zip", "anna@example.test/Maildir/cur/");
+  await saves(page, "Export as Maildir", "erika@example.test.zip", "erika@example.test/Maildir/cur/");
 
   await page.goto(`${URL}/domains`);
   await page.getByRole("button", { name: "example.test", exact: true }).click();
-  await saves(page, "Export as mbox", "example.test.zip", "anna@example.test/Mail/INBOX.mbox");
+  await saves(page, "Export as mbox", "example.test.zip", "erika@example.test/Mail/INBOX.mbox");
   await shot(page, "export-domain");
 
   await page.goto(`${URL}/account`);

@@ -27,12 +27,10 @@ fn imported(node: &TestNode, text: &str, more: &[&str]) -> Result<(Vec<String>, 
 
 fn members(node: &TestNode, group: &str) -> Result<Vec<String>> {
     let found = node.json(["group", "show", group])?;
-    Ok(found["members"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|one| one["name"].as_str().unwrap().into())
-        .collect())
+    let all = found["members"].as_array().unwrap().iter();
+    let mut names: Vec<String> = all.map(|one| one["name"].as_str().unwrap().into()).collect();
+    names.sort();
+    Ok(names)
 }
 
 #[test]
@@ -46,21 +44,21 @@ fn users_groups_and_aliases_come_from_the_exports_of_other_servers() -> Result<(
     let zimbra = [
         list("all", &["sales@example.test"]),
         list("sales", &["ab@example.test"]),
-        list("friends", &["anna@example.test", "zoe@elsewhere.test"]),
+        list("friends", &["erika@example.test", "zoe@elsewhere.test"]),
         list("lost", &["nobody@example.test"]),
-        "# name anna@example.test\nzimbraMailAlias: ab@example.test\n".into(),
+        "# name erika@example.test\nzimbraMailAlias: ab@example.test\n".into(),
     ];
     for (more, state) in [(&["--dry-run"][..], "new"), (&[], "made"), (&[], "exists")] {
         let (lines, problems) = imported(&node, &zimbra.concat(), more)?;
         let wanted = format!(
-            "user anna {state},group sales {state},alias friends {state},group lost bad,group all {state}"
+            "user erika {state},group sales {state},alias friends {state},group lost bad,group all {state}"
         );
         ensure!(
             lines.join(",") == wanted && problems.contains("there is no nobody"),
             "{lines:?} {problems}"
         );
     }
-    ensure!(members(&node, "all")? == ["sales"] && members(&node, "sales")? == ["anna"]);
+    ensure!(members(&node, "all")? == ["sales"] && members(&node, "sales")? == ["erika"]);
 
     let (lines, problems) = imported(&node, "Name;Groups\nben;Sales,Yard\n", &["--make-groups"])?;
     ensure!(
@@ -69,26 +67,26 @@ fn users_groups_and_aliases_come_from_the_exports_of_other_servers() -> Result<(
     );
     ensure!(members(&node, "yard")? == ["ben"] && members(&node, "sales")?.len() == 2);
 
-    let google = "Group Email [Required],Member Email,Member Role\nteam@example.test,anna@example.test,OWNER\nteam@example.test,ben@example.test,MEMBER\n";
-    let exchange = "#TYPE Group\r\n\"Name\",\"PrimarySmtpAddress\",\"Members\"\r\n\"The Board\",\"board@example.test\",\"anna@example.test;ben@example.test\"\r\n";
-    for (text, name) in [(google, "team"), (exchange, "board")] {
+    let google = "Group Email [Required],Member Email,Member Role\ncrew@example.test,erika@example.test,OWNER\ncrew@example.test,ben@example.test,MEMBER\n";
+    let exchange = "#TYPE Group\r\n\"Name\",\"PrimarySmtpAddress\",\"Members\"\r\n\"The Board\",\"board@example.test\",\"erika@example.test;ben@example.test\"\r\n";
+    for (text, name) in [(google, "crew"), (exchange, "board")] {
         let (lines, problems) = imported(&node, text, &[])?;
         ensure!(
-            lines == [format!("group {name} made")] && members(&node, name)? == ["anna", "ben"],
+            lines == [format!("group {name} made")] && members(&node, name)? == ["ben", "erika"],
             "{lines:?} {problems}"
         );
     }
 
-    let (lines, problems) = imported(&node, "info: anna, ben\nlog: |/bin/log\nanna: ben\n", &[])?;
+    let (lines, problems) = imported(&node, "desk: erika, ben\nlog: |/bin/log\nerika: ben\n", &[])?;
     ensure!(
-        lines == ["alias info made", "alias log bad", "alias anna bad"],
+        lines == ["alias desk made", "alias log bad", "alias erika bad"],
         "{lines:?} {problems}"
     );
     ensure!(problems.contains("is a program") && problems.contains("set forwarding"), "{problems}");
-    let (lines, problems) = imported(&node, "Alias;Deliver to\n@example.test;info\n", &[])?;
+    let (lines, problems) = imported(&node, "Alias;Deliver to\n@example.test;desk\n", &[])?;
     ensure!(lines == ["alias * made"], "{lines:?} {problems}");
     let reached = node.json(["resolve", "anything@example.test"])?.to_string();
-    ensure!(reached.contains("anna") && reached.contains("ben"), "{reached}");
+    ensure!(reached.contains("erika") && reached.contains("ben"), "{reached}");
     Ok(())
 }
 
@@ -139,8 +137,8 @@ fn files_come_in_once_go_out_again_and_only_to_who_may_read_them() -> Result<()>
         ])?;
         Ok((format!("{name}@{domain}"), made["password"].as_str().unwrap().to_owned()))
     };
-    let (anna, clerk) =
-        (user("anna", "example.test", "none")?, user("clerk", "example.test", "own_domain")?);
+    let (erika, clerk) =
+        (user("erika", "example.test", "none")?, user("clerk", "example.test", "own_domain")?);
     user("ben", "branch.test", "none")?;
     let (old, out) = (node.scratch().join("old"), node.scratch().join("out"));
     let message = |n: u8| {
@@ -148,27 +146,27 @@ fn files_come_in_once_go_out_again_and_only_to_who_may_read_them() -> Result<()>
             "From a@y.test Mon Nov  2 10:00:0{n} 2026\nStatus: RO\nSubject: {n}\n\n>From me\n\n"
         )
     };
-    put(&old.join("anna/Work.mbox"), &message(1));
-    put(&old.join("anna/Maildir/cur/1700000000.a:2,F"), "Subject: 0\n\nx\n");
-    put(&old.join("anna/Broken.mbox"), "no mail");
-    put(&old.join("anna.vcf"), "BEGIN:VCARD\nVERSION:2.1\nN:Berg;Carl\nTEL;CELL:1\nEND:VCARD\n");
+    put(&old.join("erika/Work.mbox"), &message(1));
+    put(&old.join("erika/Maildir/cur/1700000000.a:2,F"), "Subject: 0\n\nx\n");
+    put(&old.join("erika/Broken.mbox"), "no mail");
+    put(&old.join("erika.vcf"), "BEGIN:VCARD\nVERSION:2.1\nN:Berg;Carl\nTEL;CELL:1\nEND:VCARD\n");
     put(
-        &old.join("anna.ics"),
+        &old.join("erika.ics"),
         "BEGIN:VCALENDAR\nVERSION:2.0\nBEGIN:VEVENT\nUID:1\nDTSTART:20260601T120000Z\nEND:VEVENT\nEND:VCALENDAR\n",
     );
     node.json(["migration", "add", "old", "--files", old.to_str().unwrap()])?;
     node.json(["migration", "people", "old", "--found"])?;
     // it fails for what is broken, and brings the rest
     node.command(["migration", "run", "old"])?;
-    put(&old.join("anna/Work.mbox"), &(message(2) + &message(1)));
+    put(&old.join("erika/Work.mbox"), &(message(2) + &message(1)));
     node.command(["migration", "run", "old"])?;
-    let report = node.json(["migration", "report", "old", "anna"])?.to_string();
+    let report = node.json(["migration", "report", "old", "erika"])?.to_string();
     ensure!(report.contains("Broken.mbox"), "{report}");
 
     let export = ["export", "domain", "example.test", out.to_str().unwrap()];
     let written = node.json(export)?;
     ensure!(written["messages"] == 3 && written["objects"] == 2, "{written} {report}");
-    let work = fs::read_to_string(out.join("anna@example.test/Mail/Work.mbox"))?;
+    let work = fs::read_to_string(out.join("erika@example.test/Mail/Work.mbox"))?;
     ensure!(work.contains("Mon Nov  2 10:00:01 2026\nStatus: RO\nX-Status: \nX-Keywords: \nSubject: 1\n\n>From me\n"), "{work}");
     ensure!(!out.join("ben@branch.test").exists() && !node.command(export)?.status.success());
 
@@ -178,15 +176,15 @@ fn files_come_in_once_go_out_again_and_only_to_who_may_read_them() -> Result<()>
         anyhow::Ok(all.find(|one| one["name"] == name).unwrap()["id"].as_str().unwrap().to_owned())
     };
     let of = |name: &str| id("user", name).map(|id| format!("mailboxes/{id}/export"));
-    let annas = of("anna")?;
+    let erikas = of("erika")?;
     for (who, path, status) in [
-        (&anna, annas.clone(), "403"),
+        (&erika, erikas.clone(), "403"),
         (&clerk, of("ben")?, "404"),
         (&clerk, of("admin")?, "403"),
         (&clerk, format!("domains/{}/export", id("domain", "example.test")?), "403"),
         (&clerk, format!("domains/{}/export", id("domain", "branch.test")?), "404"),
-        (&clerk, annas.clone(), "200"),
-        (&anna, "session/export?format=maildir".to_owned(), "200"),
+        (&clerk, erikas.clone(), "200"),
+        (&erika, "session/export?format=maildir".to_owned(), "200"),
     ] {
         ensure!(download(&node, who, &path)? == status, "{} {path}", who.0);
     }
@@ -201,13 +199,17 @@ fn files_come_in_once_go_out_again_and_only_to_who_may_read_them() -> Result<()>
         "{listed:?}"
     );
     let audit = node.json(["audit", "exported"])?.to_string();
-    ensure!(audit.matches("exported the mailbox anna@example.test").count() == 2, "{audit}");
+    ensure!(audit.matches("exported the mailbox erika@example.test").count() == 2, "{audit}");
     ensure!(audit.contains("exported all mailboxes of example.test"), "{audit}");
 
-    node.json(["user", "remove", "anna"])?;
+    node.json(["user", "remove", "erika"])?;
     let kept = node.scratch().join("kept");
-    let written =
-        node.json(["export", "mailbox", annas.split('/').nth(1).unwrap(), kept.to_str().unwrap()])?;
+    let written = node.json([
+        "export",
+        "mailbox",
+        erikas.split('/').nth(1).unwrap(),
+        kept.to_str().unwrap(),
+    ])?;
     ensure!(written["messages"] == 3, "{written}");
     Ok(())
 }

@@ -244,6 +244,10 @@ fn message(mut bytes: Bytes) -> Result<Bytes, String> {
             _ => bytes = whole.into(),
         }
     }
+    // as old Macs end lines
+    if !bytes.contains(&b'\n') {
+        bytes = bytes.iter().map(|byte| if *byte == b'\r' { b'\n' } else { *byte }).collect();
+    }
     let rest = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes);
     let first = lines(rest).next().filter(|line| is_mbox(line)).map_or(0, <[u8]>::len);
     let bytes = bytes.slice_ref(&rest[first..]);

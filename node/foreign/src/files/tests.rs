@@ -139,6 +139,7 @@ async fn thunderbirds_and_apples_trees_are_read() {
         ("anna/Apple.mbox/table_of_contents", "\0"),
         ("anna/Broken.mbox", "nothing of the kind"),
         ("anna/Old/a.msg", ""),
+        ("anna/Mac", &plain.replace('\n', "\r")),
     ]);
     let (all, entries, problems) = read(disk.of("anna")).await;
     let third: &[&str] = &["3a,b|A: 3\n\nFrom here on\n"];
@@ -156,6 +157,7 @@ async fn thunderbirds_and_apples_trees_are_read() {
         problems.contains("anna/Broken.mbox: This is no mbox") && problems.contains("Old/*.msg"),
         "{problems}"
     );
+    assert!(problems.contains("anna/Mac: Its lines end with CR alone"), "{problems}");
     assert_eq!(entries.iter().filter(|entry| entry.received == Some(1_793_613_600)).count(), 2);
 }
 
@@ -239,7 +241,7 @@ async fn single_files_are_read_in_any_code_page() {
         "X-WR-CALNAME:Team\\, all\nX-APPLE-CALENDAR-COLOR:#00FF00\nBEGIN:VEVENT",
     );
     let disk = Disk::with(&[
-        ("anna/a.EML", "\u{feff}A: 1\n"),
+        ("anna/a.EML", "\u{feff}A: 1\r"),
         ("anna/Work/b.eml", &format!("{FROM}A: 2\n")),
         ("anna/Trips/1.ics", EVENT),
         ("anna/Trips/2.ics", ""),

@@ -246,6 +246,11 @@ impl Walk<'_> {
         let head =
             if entry.size == 0 { Bytes::new() } else { head(&*self.files.place, file).await? };
         match mbox::beginning(&head) {
+            // all of it would be taken for the first line
+            _ if head.starts_with(b"From ") && head.contains(&b'\r') && !head.contains(&b'\n') => {
+                let why = "Its lines end with CR alone, as on old Macs. Save it with LF or CR LF";
+                return Err(Trouble::Folder(why.into()));
+            }
             Some(at) if mbox::is_gmail(&head[at..]) => {
                 let scan = Arc::new(super::scan(&*self.files.place, file).await?);
                 self.listing.problems.extend(scan.problems.clone());

@@ -4,15 +4,15 @@ use posthouse_foreign::people::{self, List, People};
 use serde_json::Value;
 
 use super::{
-    columns::plain,
+    columns::{Column, plain},
     csv, lists,
-    table::{Table, User, addresses},
+    table::{HEAD, Table, User, addresses},
 };
 
 const GROUP_ADDRESS: &[&str] =
     &["groupemail", "groupprimaryemail", "groupaddress", "primarysmtpaddress", "email", "mail"];
 const GROUP_NAME: &[&str] = &["groupname", "group", "displayname", "name"];
-const MEMBERS: &[&str] = &["members", "member", "memberemail", "memberaddress", "mitglieder"];
+const MEMBERS: &[&str] = &["members", "memberemail", "memberaddress", "mitglieder"];
 const ALIAS: &[&str] = &["alias", "address", "source"];
 const TARGETS: &[&str] = &["deliverto", "target", "targets", "destination", "goto"];
 
@@ -52,16 +52,23 @@ fn table(people: People) -> Table {
 /// A table with a column for members, or for where an alias leads. A list has one line, or one for each member.
 fn table_of_lists(text: &str) -> Option<Result<People, String>> {
     let (text, named) = csv::plain(text);
-    // PowerShell writes the type of the objects above them
-    let text = if text.starts_with("#TYPE") { text.split_once('\n')?.1 } else { &text };
     named.into_iter().chain(csv::SEPARATORS).find_map(|separator| {
-        let titles: Vec<_> = csv::parse(text, separator, 1)
-            .ok()?
-            .pop()?
-            .fields
-            .iter()
-            .map(|title| plain(title))
-            .collect();
+        // remarks may stand above the titles, as PowerShell's `#TYPE` does
+        let first = csv::parse(&text, separator, HEAD).ok()?;
+        let is_title = |cell: &String| {
+            let known = [MEMBERS, TARGETS].concat().contains(&plain(cell).as_str());
+            known || Column::named(cell) != Column::Unknown
+        };
+        let head = first.iter().position(|record| record.fields.iter().any(is_title))?;
+        let is_of_users = |cell: &String| {
+            let of_people = |field| ["given_name", "surname"].contains(&field);
+            let column = Column::named(cell);
+            matches!(column, Column::Password | Column::ForeignLogin) || of_people(column.field())
+        };
+        if first[head].fields.iter().any(is_of_users) {
+            return None;
+        }
+        let titles: Vec<_> = first[head].fields.iter().map(|title| plain(title)).collect();
         let column = |known: &[&str]| {
             known.iter().find_map(|one| titles.iter().position(|title| title == one))
         };
@@ -90,9 +97,9 @@ fn table_of_lists(text: &str) -> Option<Result<People, String>> {
                 members: addresses(&cell(Some(members)).to_lowercase()),
             }
         };
-        let records = csv::parse(text, separator, usize::MAX);
+        let records = csv::parse(&text, separator, usize::MAX);
         Some(records.map(|all| People {
-            lists: people::merged(all.iter().skip(1).map(list).collect()),
+            lists: people::merged(all.iter().skip(head + 1).map(list).collect()),
             ..People::default()
         }))
     })

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 use super::{columns::Column, csv};
 
 /// Rows among which the names of the columns are looked for: titles and remarks may stand above them.
-const HEAD: usize = 30;
+pub(super) const HEAD: usize = 30;
 
 /// A user of the table. Deliberately without Debug.
 #[derive(Default)]
