@@ -124,7 +124,7 @@ export async function signOn(page, url, name, password) {
 
 /** The pages of the administration by the areas of its menu. */
 const AREAS = {
-  "People": ["Users", "Groups", "Aliases", "Contacts", "Rooms and equipment", "Shared mailboxes", "Public folders", "Kept mailboxes", "Address book"],
+  "People": ["Users", "Groups", "Aliases", "Contacts", "Rooms and equipment", "Shared mailboxes", "Public folders", "Kept mailboxes", "Address book", "Moving here"],
   "Mail": ["Domains", "DNS records", "Where is my message?", "Check an address", "Queue", "Junk and viruses", "Sending", "Limits", "Bin and clean-out", "Figures"],
   "Archive": ["Rules and holds", "Volumes"],
   "Webmail": ["Appearance", "Sessions and pictures"],

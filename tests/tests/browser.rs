@@ -413,3 +413,29 @@ fn a_new_domain_joins_a_directory_in_the_browser() -> Result<()> {
     });
     Ok(())
 }
+
+#[test]
+fn a_move_is_led_through_in_the_browser() -> Result<()> {
+    use posthouse_tests::wire::{Imap, Smtp};
+    install()?;
+    let (old, node) = (TestNode::start()?, TestNode::start()?);
+    let mut smtp = Smtp::connect(old.port("smtp"))?;
+    for (number, to) in ["anna", "anna", "bob"].into_iter().enumerate() {
+        let message = format!("Message-ID: <{number}@old.test>\r\nSubject: {number}\r\n\r\ntext");
+        ensure!(smtp.deliver(&format!("{to}@example.test"), &message)?.starts_with("250"));
+    }
+    let files = old.scratch().join("files");
+    fs::create_dir(&files)?;
+    for name in ["chen.mbox", "gone.mbox"] {
+        let mbox = "From a@old.test Mon Jan  5 10:00:00 2015\nMessage-ID: <3@old.test>\nSubject: old\n\ntext\n";
+        fs::write(files.join(name), mbox)?;
+    }
+    let mut command = scenarios("moving.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    command.env("POSTHOUSE_OLD_PORT", old.port("imaps").port().to_string());
+    run(command.env("POSTHOUSE_OLD_FILES", files), "moving here")?;
+    let mut imap = Imap::sign_on(node.port("imaps"), &node.ca(), "anna", PASSWORD)?;
+    let came = imap.message_ids("INBOX")?;
+    ensure!(came.len() == 2, "{came:?}");
+    Ok(())
+}

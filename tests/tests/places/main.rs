@@ -1,6 +1,7 @@
 //! Each kind of place against a real server of it: Samba, NFS-Ganesha, MinIO, and a disk that is unmounted.
 #![allow(clippy::unwrap_used)]
 
+mod node;
 mod server;
 
 use std::{ffi::OsStr, fs, os::unix::ffi::OsStrExt, path::Path};
@@ -135,7 +136,7 @@ async fn reads_what_others_wrote(server: &Server, place: &dyn Place) {
 }
 
 /// What holds for every kind.
-async fn is_a_place(server: &mut Server, location: &Location) {
+async fn is_a_place(server: &mut Server, location: &Location, written: &str) {
     let place = location.open(SECRET).unwrap();
     keeps_files(&*place).await;
     if location.needs_secret() {
@@ -147,6 +148,7 @@ async fn is_a_place(server: &mut Server, location: &Location) {
         reads_what_others_wrote(server, &*place).await;
     }
     outlasts_trouble(server, location, &*place).await;
+    node::uses(server, &*place, written).await;
 }
 
 async fn listing(location: Location) -> Result<usize> {
@@ -158,7 +160,7 @@ fn a_folder_on_a_disk_that_goes() {
     inside(async |lab: &Path| {
         let mut server = Server::new("folder", lab);
         let location = Location::folder(lab.join("disk/mail")).settled().await.unwrap();
-        is_a_place(&mut server, &location).await;
+        is_a_place(&mut server, &location, &format!("{location}/{{}}")).await;
         server.stop().await;
         assert_eq!(
             fs::read_dir(lab.join("disk/mail")).unwrap().count(),
@@ -175,7 +177,7 @@ fn a_share_of_samba() {
         let mut server = Server::new("smb", lab);
         let share = json!({"kind": "smb", "host": "localhost", "share": "backups", "path": "mail", "user": "WORKGROUP\\root"});
         server.start(&at(&share)).await;
-        is_a_place(&mut server, &at(&share)).await;
+        is_a_place(&mut server, &at(&share), "smb://root@localhost/backups/mail/{}").await;
         assert_eq!(fault(listing(but(&share, "share", json!("other"))).await), Fault::Away);
         let readable = but(&share, "share", json!("readable")).open(SECRET).unwrap();
         assert_eq!(readable.read("kept/file", 100).await.unwrap(), "anew");
@@ -189,7 +191,8 @@ fn an_export_of_ganesha() {
         let mut server = Server::new("nfs", lab);
         let export = json!({"kind": "nfs", "host": "localhost", "export": lab.join("disk"), "path": "mail", "uid": 1234});
         server.start(&at(&export)).await;
-        is_a_place(&mut server, &at(&export)).await;
+        let written = format!("nfs://localhost{}/disk?uid=1234&path=mail/{{}}", lab.display());
+        is_a_place(&mut server, &at(&export), &written).await;
         assert_eq!(fault(listing(but(&export, "export", json!("/other"))).await), Fault::Refused);
         assert_eq!(fault(listing(but(&export, "uid", json!(4321))).await), Fault::Refused);
         assert!(listing(but(&export, "port", json!(2049))).await.unwrap() > 0);
@@ -207,7 +210,9 @@ fn a_bucket_of_minio() {
         let fingerprint = net::fingerprint(own.cert.der());
         let bucket = json!({"kind": "s3", "endpoint": "https://s3.test:9000", "bucket": "backups", "path": "mail", "access_key": "posthouse", "fingerprint": fingerprint});
         server.start(&at(&bucket)).await;
-        is_a_place(&mut server, &at(&bucket)).await;
+        let written =
+            format!("https://posthouse@s3.test:9000/backups/mail/{{}}?fingerprint={fingerprint}");
+        is_a_place(&mut server, &at(&bucket), &written).await;
         for other in [Value::Null, json!("00".repeat(32))] {
             let shown = Fault::Untrusted { fingerprint: fingerprint.clone() };
             assert_eq!(fault(listing(but(&bucket, "fingerprint", other)).await), shown);

@@ -28,6 +28,7 @@ export const AREAS: Area[] = [
     { to: "/public-folders", label: "Public folders", needs: "seeAccounts" },
     { to: "/kept", label: "Kept mailboxes", needs: "seeAccounts" },
     { to: "/address-book", label: "Address book", needs: "read" },
+    { to: "/moving", label: "Moving here", needs: "full" },
   ] },
   { label: "Mail", tabs: [
     { to: "/domains", label: "Domains", needs: "seeAccounts" },

@@ -28,6 +28,7 @@ import { KeptPage } from "./pages/kept/kept";
 import { KerberosPage } from "./pages/kerberos";
 import { LogPage } from "./pages/log";
 import { MessagesPage } from "./pages/messages";
+import { MovingPage } from "./pages/moving/moving";
 import { NetworksPage } from "./pages/networks";
 import { NotFoundPage } from "./pages/not-found";
 import { PublicFoldersPage } from "./pages/public-folders";
@@ -94,6 +95,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/backup", component: BackupPage }),
   createRoute({ getParentRoute: () => shell, path: "/settings", component: SettingsPage }),
   createRoute({ getParentRoute: () => shell, path: "/address-book", component: AddressBookPage }),
+  createRoute({ getParentRoute: () => shell, path: "/moving", component: MovingPage }),
   createRoute({ getParentRoute: () => shell, path: "/limits", component: LimitsPage }),
   createRoute({ getParentRoute: () => shell, path: "/sessions", component: SessionsPage }),
   createRoute({ getParentRoute: () => shell, path: "/passwords", component: PasswordsPage }),

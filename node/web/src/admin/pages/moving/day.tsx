@@ -1,0 +1,62 @@
+// The day itself: both servers share the domain, and people are switched.
+
+import { Alert, Button, Group, Stack, Switch, Text } from "@mantine/core";
+import { useMutation, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api } from "../../../shared/api/client";
+import { Confirm, ProblemAlert } from "../../../shared/parts/feedback";
+import { useDomains } from "../../parts/accounts";
+import { RelayForm } from "../../parts/relay";
+import { counted, type Mover } from "./person";
+import type { Plan } from "./source";
+
+export function Day({ plan, people }: { plan: Plan; people: Mover[] }) {
+  const queries = useQueryClient();
+  const at = { id: plan.id };
+  const domains = (useDomains().data ?? []).filter((domain) => people.some((one) => one.domain === domain.id));
+  const [asked, setAsked] = useState<{ id: string; name: string }>();
+  const [opened, setOpened] = useState<string>();
+  const share = useMutation({
+    mutationFn: (shares_domain: boolean) => api("put", "/migrations/{id}", { at, body: { settings: { ...plan.settings, shares_domain } } }),
+    onSuccess: () => queries.invalidateQueries(),
+  });
+  const bring = useMutation({
+    mutationFn: () => api("post", "/migrations/{id}/switch", { at, body: { domain: asked?.id } }),
+    onSuccess: async () => {
+      setAsked(undefined);
+      await queries.invalidateQueries();
+    },
+  });
+  const waiting = (domain?: string) => people.filter((one) => one.domain === domain && one.stage === "before");
+  const uncopied = waiting(asked?.id).filter((one) => !one.progress.copied).length;
+  const shares = Boolean(plan.settings.shares_domain);
+  return (
+    <>
+      <Switch label="Pass mail on to the old server for who is not switched yet" checked={shares} disabled={share.isPending} onChange={(e) => share.mutate(e.currentTarget.checked)} />
+      <ProblemAlert error={share.error} />
+      {domains.map((domain) => {
+        const { id, name } = domain;
+        const lacksServer = shares && waiting(id).length > 0 && !waiting(id).some((one) => one.mail_goes_there);
+        return (
+          <Stack key={id} gap="xs">
+            <Group>
+              <Button variant="default" disabled={waiting(id).length === 0} onClick={() => { bring.reset(); setAsked(domain); }}>Switch all of {name}</Button>
+              {shares && !lacksServer && <Button variant="subtle" aria-expanded={opened === id} onClick={() => setOpened(opened === id ? undefined : id)}>Old server of {name}</Button>}
+              <Text size="sm">{counted(waiting(id).length, "person", "people")} not switched yet</Text>
+            </Group>
+            {lacksServer && <Alert color="yellow" variant="light">Mail for {name} is delivered here until you say where the old server takes mail (SMTP).</Alert>}
+            {(lacksServer || opened === id) && (
+              <RelayForm of={`elsewhere of ${id}`} without="nothing is passed on" load={() => api("get", "/domains/{id}/elsewhere", { at: { id } })}
+                save={(body) => api("put", "/domains/{id}/elsewhere", { at: { id }, body }).finally(() => queries.invalidateQueries({ queryKey: ["movers"] }))} />
+            )}
+          </Stack>
+        );
+      })}
+      <Confirm opened={Boolean(asked)} title={`Switch all of ${asked?.name ?? ""}?`} action="Switch" busy={bring.isPending} error={bring.error} onConfirm={() => bring.mutate()} onClose={() => setAsked(undefined)}>
+        Mail of {counted(waiting(asked?.id).length, "person", "people")} is delivered here from now on, and a last run brings what is new.
+        {uncopied > 0 && ` For ${uncopied} of them nothing was copied so far: their last run takes long.`}
+      </Confirm>
+    </>
+  );
+}

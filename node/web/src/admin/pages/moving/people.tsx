@@ -1,0 +1,83 @@
+// Who is added to a move.
+
+import { Alert, Anchor, Checkbox, NativeSelect, Radio, Stack, Text, Textarea } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { Link } from "@tanstack/react-router";
+import { useState } from "react";
+
+import { api, type Schemas, sentence } from "../../../shared/api/client";
+import { Editor } from "../../../shared/parts/editor";
+import { Loaded } from "../../../shared/parts/feedback";
+import { useDomains } from "../../parts/accounts";
+import { Sortable } from "../../parts/sortable";
+import type { Plan } from "./source";
+
+/** Lines of `user;name there;password`. The password is the rest of its line. */
+function listed(text: string): Schemas["MoverInput"][] {
+  return text.split(/\r?\n/).filter((line) => line.trim() !== "").map((line) => {
+    const [, user = "", login = "", password] = /^([^;\t]*)[;\t]?([^;\t]*)[;\t]?(.*)$/.exec(line) ?? [];
+    return { user, login, password: password || null };
+  });
+}
+
+export function AddPeople({ plan, close }: { plan: Plan; close: () => void }) {
+  const queries = useQueryClient();
+  const at = { id: plan.id };
+  const hasFiles = plan.settings.origins.some((origin) => origin.kind === "files");
+  const needsOwn = plan.settings.origins.some((origin) => (origin.kind === "imap" && origin.sign_on?.by === "own") || (origin.kind === "dav" && !origin.administrator));
+  const [way, setWay] = useState(needsOwn ? "list" : hasFiles ? "found" : "domain");
+  const domains = useDomains().data ?? [];
+  const [domain, setDomain] = useState<string>();
+  const [short, setShort] = useState(false);
+  const [list, setList] = useState("");
+  const found = useQuery({ queryKey: ["owners", plan.id], queryFn: () => api("get", "/migrations/{id}/found", { at }), enabled: way === "found" });
+  const add = useMutation({
+    mutationFn: () => {
+      const known = (found.data?.items ?? []).flatMap(({ user, login }) => (user ? [{ user, login }] : []));
+      const body = way === "domain" ? { domain: domain ?? domains[0]?.id, short_names: short } : { people: way === "list" ? listed(list) : known };
+      return api("post", "/migrations/{id}/people", { at, body });
+    },
+    onSuccess: (all) => {
+      queries.setQueryData(["movers", plan.id], all);
+      close();
+    },
+  });
+  return (
+    <Editor title="Add people" opened onClose={close} onSave={() => add.mutate()} save="Add" busy={add.isPending || (way === "found" && found.isPending)} error={add.error}>
+      <Radio.Group label="Who" value={way} onChange={setWay}>
+        <Stack gap="xs" mt="xs">
+          {hasFiles && <Radio value="found" label="All who have files there" />}
+          <Radio value="domain" label="All users of a domain" />
+          <Radio value="list" label="Those of a list, with their passwords if they are needed" />
+        </Stack>
+      </Radio.Group>
+      {way === "domain" && (
+        <>
+          <NativeSelect label="Domain" data={domains.map((one) => ({ value: one.id, label: one.name }))} value={domain} onChange={(e) => setDomain(e.currentTarget.value)} />
+          <Checkbox label="The old server knows them by their names alone, not by their addresses" checked={short} onChange={(e) => setShort(e.currentTarget.checked)} />
+        </>
+      )}
+      {way === "list" && (
+        <Textarea label="People" description="One in each line: user here;name there;password there. Only the first is needed. Columns of a table can be pasted" autosize minRows={5} maxRows={14}
+          value={list} onChange={(e) => setList(e.currentTarget.value)} autoCapitalize="none" autoComplete="off" spellCheck={false} />
+      )}
+      {way === "found" && (
+        <Loaded query={found}>
+          {({ items, problems }) => (
+            <>
+              {problems.map((problem) => <Alert key={problem} color="yellow" variant="light">{sentence(problem)}</Alert>)}
+              {items.length === 0 ? <Text>Nobody has files there.</Text> : (
+                <Sortable label="Found there" rows={items} rowKey={(one) => `${one.login} ${one.paths.join()}`} columns={[
+                  { title: "Name there", cell: (one) => one.login, by: true },
+                  { title: "User here", cell: (one) => one.user ?? "None: is left out", by: true },
+                  { title: "Files", cell: (one) => one.paths.join(", ") },
+                ]} />
+              )}
+            </>
+          )}
+        </Loaded>
+      )}
+      <Text size="sm" c="dimmed">Each must be a user here: <Anchor component={Link} to="/import" inherit underline="always">import them</Anchor> first if they are not.</Text>
+    </Editor>
+  );
+}

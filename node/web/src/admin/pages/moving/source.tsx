@@ -1,0 +1,171 @@
+// Where a move takes mail, calendars and contacts from.
+
+import { Button, Fieldset, Group, NativeSelect, NumberInput, PasswordInput, Stack, Text, Textarea, TextInput } from "@mantine/core";
+import { useMutation, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+
+import { api, type Schemas } from "../../../shared/api/client";
+import { Editor } from "../../../shared/parts/editor";
+import { fieldError } from "../../../shared/parts/feedback";
+import { NEW_PLACE, PlaceFields } from "../../parts/place";
+import { type By, OTHER, type Preset, PRESETS, SIGN_ON } from "./presets";
+
+export type Plan = Schemas["MigrationPlan"];
+type Origin = Schemas["MigrationOrigin"];
+type Of<K> = Extract<Origin, { kind: K }>;
+type SignOn = Schemas["MigrationSignOn"];
+
+/** An origin in the form. An empty password keeps the one that is there. */
+interface Row {
+  origin: Origin;
+  password: string;
+  kept: boolean;
+  preset: Preset;
+}
+
+const FILES = "Files: mbox, Maildir, .eml, Kerio store, PST";
+const SECURITY = [{ value: "tls", label: "TLS" }, { value: "starttls", label: "STARTTLS" }, { value: "none", label: "None: passwords can be read on the way" }];
+const PLAIN = { autoCapitalize: "none", spellCheck: false, autoComplete: "off" } as const;
+
+function placeText(place: Schemas["PlaceLocation"]): string {
+  if (place.kind === "folder") return place.path;
+  const top = place.kind === "s3" ? `${place.endpoint}/${place.bucket}` : place.kind === "smb" ? `smb://${place.host}/${place.share}` : `nfs://${place.host}${place.export}`;
+  return place.path ? `${top}/${place.path}` : top;
+}
+
+export function originText(origin: Origin): string {
+  if (origin.kind === "imap") return `Mail from ${origin.host}`;
+  return origin.kind === "dav" ? `Calendars and contacts from ${origin.urls.join(", ")}` : `Files at ${placeText(origin.place)}`;
+}
+
+function signOn(by: By): SignOn {
+  if (by === "master") return { by, name: "", separator: "*" };
+  if (by === "microsoft") return { by, tenant: "", client: "" };
+  return by === "own" || by === "kerio" ? { by } : { by, name: "" };
+}
+
+const row = (origin: Origin, preset = OTHER): Row => ({ origin, password: "", kept: false, preset });
+const imap = (preset: Preset) => row({ kind: "imap", host: preset.host ?? "", port: 993, security: "tls", sign_on: signOn(preset.by[0] ?? "own") }, preset);
+const files = () => row({ kind: "files", place: NEW_PLACE.location });
+
+export function SourceEditor({ plan, close }: { plan?: Plan; close: (saved?: Plan) => void }) {
+  const queries = useQueryClient();
+  const [name, setName] = useState(plan?.settings.name ?? "The old server");
+  const [rows, setRows] = useState<Row[]>(plan?.settings.origins.map((origin, at) => ({ ...row(origin), kept: plan.has_passwords[at] ?? false })) ?? [imap(OTHER)]);
+  const [pace, setPace] = useState({ at_once: plan?.settings.at_once ?? 4, every_minutes: plan?.settings.every_minutes ?? 60 });
+  const save = useMutation({
+    mutationFn: () => {
+      const origins = rows.map(({ origin }) => (origin.kind === "dav" ? { ...origin, urls: origin.urls.map((url) => url.trim()).filter(Boolean) } : origin));
+      const body = { settings: { ...plan?.settings, ...pace, name: name.trim(), origins }, passwords: rows.map((one) => one.password || null) };
+      return plan ? api("put", "/migrations/{id}", { at: { id: plan.id }, body }) : api("post", "/migrations", { body });
+    },
+    onSuccess: async (saved) => {
+      await queries.invalidateQueries({ queryKey: ["migrations"] });
+      close(saved);
+    },
+  });
+  const first = rows[0];
+  const addDav = () => {
+    const server = first?.origin.kind === "imap" ? first.origin : undefined;
+    const urls = [(first?.preset.dav ?? "https://HOST/").replace("HOST", server?.host ?? "")];
+    setRows([...rows, row({ kind: "dav", urls, fingerprint: server?.fingerprint })]);
+  };
+  const choose = (label: string) => {
+    const preset = PRESETS.find((one) => one.label === label);
+    setRows([preset ? imap(preset) : files()]);
+  };
+  return (
+    <Editor title={plan ? "Where from" : "A new move"} opened onClose={() => close()} onSave={() => save.mutate()} busy={save.isPending} error={save.error}>
+      {!plan && (
+        <NativeSelect label="Where from" data={[...PRESETS.map((one) => one.label), FILES]} value={first?.origin.kind === "imap" ? first.preset.label : FILES}
+          description={first?.origin.kind === "imap" ? first.preset.about : "One folder or file for each person, named after them."} onChange={(e) => choose(e.currentTarget.value)} data-autofocus />
+      )}
+      {rows.map((one, at) => {
+        const set = (part: Partial<Row>) => setRows(rows.map((other) => (other === one ? { ...one, ...part } : other)));
+        const { origin } = one;
+        return (
+          <Fieldset key={at} legend={{ imap: "Mail by IMAP", dav: "Calendars and contacts by CalDAV and CardDAV", files: "Files" }[origin.kind]}>
+            <Stack gap="sm">
+              {origin.kind === "imap" && <ImapFields row={one} origin={origin} set={set} />}
+              {origin.kind === "dav" && <DavFields row={one} origin={origin} set={set} />}
+              {origin.kind === "files" && (
+                <PlaceFields value={{ location: origin.place, secret: one.password }} hasSecret={one.kept} onChange={({ location, secret }) => set({ origin: { ...origin, place: location }, password: secret })} />
+              )}
+              {rows.length > 1 && <Group><Button variant="subtle" size="compact-sm" onClick={() => setRows(rows.filter((other) => other !== one))}>Leave this out</Button></Group>}
+            </Stack>
+          </Fieldset>
+        );
+      })}
+      <Group>
+        <Button variant="default" onClick={addDav}>Add CalDAV and CardDAV</Button>
+        <Button variant="default" onClick={() => setRows([...rows, files()])}>Add files</Button>
+      </Group>
+      <Group grow align="flex-start">
+        <TextInput label="Name of the move" required value={name} error={fieldError(save.error, "name")} onChange={(e) => setName(e.currentTarget.value)} />
+        <NumberInput label="People at a time" min={1} max={32} allowDecimal={false} value={pace.at_once} error={fieldError(save.error, "at_once")} onChange={(value) => setPace({ ...pace, at_once: Number(value) })} />
+        <NumberInput label="Minutes between runs" min={1} allowDecimal={false} value={pace.every_minutes} error={fieldError(save.error, "every_minutes")} onChange={(value) => setPace({ ...pace, every_minutes: Number(value) })} />
+      </Group>
+      <Text size="sm" c="dimmed">Nothing is changed at the old server, and nothing is fetched yet.</Text>
+    </Editor>
+  );
+}
+
+interface Fields<K> {
+  row: Row;
+  origin: Of<K>;
+  set: (part: Partial<Row>) => void;
+}
+
+function Secret({ label, row, set }: { label: string; row: Row; set: (part: Partial<Row>) => void }) {
+  return <PasswordInput label={label} description={row.kept ? "Empty: as it is, if the server stays the same" : undefined} value={row.password} onChange={(e) => set({ password: e.currentTarget.value })} autoComplete="new-password" />;
+}
+
+function Fingerprint({ origin, set }: Fields<"imap" | "dav">) {
+  return (
+    <TextInput {...PLAIN} label="Fingerprint of its certificate" description="SHA-256, if no known authority vouches for it. A look at the server shows it" value={origin.fingerprint ?? ""}
+      onChange={(e) => set({ origin: { ...origin, fingerprint: e.currentTarget.value.trim() || null } })} />
+  );
+}
+
+function ImapFields(props: Fields<"imap">) {
+  const { row, origin, set } = props;
+  const change = (part: Partial<Of<"imap">>) => set({ origin: { ...origin, ...part } });
+  const who = origin.sign_on ?? signOn("own");
+  const secure = (security: Schemas["MigrationSecurity"]) => change({ security, port: [143, 993].includes(origin.port) ? (security === "tls" ? 993 : 143) : origin.port });
+  return (
+    <>
+      <Group grow align="flex-start" preventGrowOverflow={false}>
+        <TextInput {...PLAIN} label="Server" required value={origin.host} onChange={(e) => change({ host: e.currentTarget.value.trim() })} flex="3 1 12rem" />
+        <NativeSelect label="Protection" data={SECURITY} value={origin.security} onChange={(e) => secure(e.currentTarget.value as Schemas["MigrationSecurity"])} flex="2 1 8rem" />
+        <NumberInput label="Port" min={1} max={65535} allowDecimal={false} value={origin.port} onChange={(port) => change({ port: Number(port) })} flex="1 1 5rem" />
+      </Group>
+      <NativeSelect label="Who opens the mailboxes" data={row.preset.by.map((value) => ({ value, label: SIGN_ON[value] }))} value={who.by} onChange={(e) => change({ sign_on: signOn(e.currentTarget.value as By) })} />
+      {"name" in who && (
+        <TextInput {...PLAIN} label="Administrator" description={who.by === "exchange" ? "DOMAIN/name" : undefined} required value={who.name} onChange={(e) => change({ sign_on: { ...who, name: e.currentTarget.value } })} />
+      )}
+      {who.by === "master" && <TextInput {...PLAIN} label="Between the two names" value={who.separator} onChange={(e) => change({ sign_on: { ...who, separator: e.currentTarget.value } })} />}
+      {who.by === "microsoft" && (
+        <Group grow>
+          <TextInput {...PLAIN} label="Id of the tenant" required value={who.tenant} onChange={(e) => change({ sign_on: { ...who, tenant: e.currentTarget.value.trim() } })} />
+          <TextInput {...PLAIN} label="Id of the application" required value={who.client} onChange={(e) => change({ sign_on: { ...who, client: e.currentTarget.value.trim() } })} />
+        </Group>
+      )}
+      {who.by !== "own" && <Secret label={who.by === "microsoft" ? "Secret of the application" : "Password"} row={row} set={set} />}
+      {origin.security !== "none" && <Fingerprint {...props} />}
+    </>
+  );
+}
+
+function DavFields(props: Fields<"dav">) {
+  const { row, origin, set } = props;
+  return (
+    <>
+      <Textarea {...PLAIN} label="URLs" description="One in each line. {name} stands for a person's name there, {local} and {domain} for its two halves" required autosize
+        value={origin.urls.join("\n")} onChange={(e) => set({ origin: { ...origin, urls: e.currentTarget.value.split("\n") } })} />
+      <TextInput {...PLAIN} label="Administrator there" description="Empty: each person's own password. Else the URLs must name the person" value={origin.administrator ?? ""}
+        onChange={(e) => set({ origin: { ...origin, administrator: e.currentTarget.value || null } })} />
+      {origin.administrator && <Secret label="Password there" row={row} set={set} />}
+      <Fingerprint {...props} />
+    </>
+  );
+}
