@@ -22,7 +22,7 @@ export function Day({ plan, people }: { plan: Plan; people: Mover[] }) {
     onSuccess: () => queries.invalidateQueries(),
   });
   const bring = useMutation({
-    mutationFn: () => api("post", "/migrations/{id}/switch", { at, body: { domain: asked?.id } }),
+    mutationFn: () => api("post", "/migrations/{id}/switch", { at, body: { domain: asked?.id ?? null, users: asked ? null : [], back: false } }),
     onSuccess: async () => {
       setAsked(undefined);
       await queries.invalidateQueries();

@@ -22,7 +22,7 @@ export const counted = (count: number, one: string, many = `${one}s`) => `${coun
 export const isBusy = ({ progress }: Mover) => progress.activity === "waiting" || progress.activity === "working";
 const things = (amount?: Amount) => (amount?.messages ?? 0) + (amount?.objects ?? 0);
 
-export function amountText({ messages = 0, bytes: size = 0, objects = 0 }: Amount = {}): string {
+export function amountText({ messages = 0, bytes: size = 0, objects = 0 }: Partial<Amount> = {}): string {
   const parts = [messages > 0 && `${counted(messages, "message")} (${bytes(size)})`, objects > 0 && counted(objects, "event or contact", "events and contacts")];
   return parts.filter(Boolean).join(", ") || "nothing";
 }
@@ -77,7 +77,7 @@ export function PersonEditor({ plan, one, close }: { plan: Plan; one: Mover; clo
           </Group>
           <Group>
             <Button variant="default" onClick={() => act.mutate(() => api("post", "/migrations/{id}/runs", { at, body: { job: "copy", users } }))}>Copy now</Button>
-            <Button variant="default" onClick={() => act.mutate(() => api("post", "/migrations/{id}/switch", { at, body: { users, back } }))}>{back ? "Back to the old server" : "Switch to here"}</Button>
+            <Button variant="default" onClick={() => act.mutate(() => api("post", "/migrations/{id}/switch", { at, body: { users, domain: null, back } }))}>{back ? "Back to the old server" : "Switch to here"}</Button>
           </Group>
         </>
       )}
