@@ -21,7 +21,7 @@ test("people are found, rehearsed, copied and switched", async () => {
   const save = async (name = "Save") => { await press(name, dialog); await dialog.waitFor({ state: "hidden" }); };
   const row = (name, ...texts) => texts.reduce((found, hasText) => found.filter({ hasText }), page.getByRole("row").filter({ hasText: `${name}@example.test` }));
   const openPerson = (name) => row(name).getByText(`${name}@example.test`).click();
-  await signOn(page, url, "admin", password);
+  await signOn(page, `${url}/admin`, "admin", password);
   await go(page, "Moving here");
 
   await press("New move");
@@ -55,7 +55,7 @@ test("people are found, rehearsed, copied and switched", async () => {
   await page.getByText("2 of 2 copied").waitFor();
   await page.getByText("Will come: nothing").waitFor();
 
-  await page.getByText("Pass mail on to the old server").click();
+  await page.getByRole("switch", { name: "Pass mail on to the old server" }).click();
   await page.getByText("is delivered here until you say where").waitFor();
   await page.getByRole("textbox", { name: "Server" }).fill("127.0.0.1");
   await press("Save");
