@@ -373,6 +373,57 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/backup-plans/{id}/points/{point}/mailboxes": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The mailboxes in a restore point. */
+        get: operations["saved_mailboxes"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/backup-plans/{id}/points/{point}/mailboxes/{mailbox}/folders": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The folders, calendars and address books of a mailbox in a restore point. It is noted in the audit log. */
+        get: operations["saved_folders"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/backup-plans/{id}/points/{point}/mailboxes/{mailbox}/items": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Senders and subjects of what a mailbox has in a restore point. It is noted in the audit log. */
+        get: operations["saved_items"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/backup-plans/{id}/rehearsals": {
         parameters: {
             query?: never;
@@ -1707,6 +1758,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/places/trial": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Tries a place from this node. Nothing is kept. */
+        post: operations["try_place"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/proxies": {
         parameters: {
             query?: never;
@@ -1930,6 +1998,92 @@ export interface paths {
         /** Says who looks after a resource. */
         put: operations["set_managers"];
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/restores": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The restores of the last 30 days, without the lines of their previews. */
+        get: operations["list_restores"];
+        put?: never;
+        /** Has the preview of a restore made. No mailbox changes until it is started. */
+        post: operations["prepare_restore"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/restores/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** A restore with its preview, its progress or its report. */
+        get: operations["get_restore"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/restores/{id}/cancel": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Stops a restore. What it has brought back stays. */
+        post: operations["cancel_restore"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/restores/{id}/changes": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** What a restore would do in one folder of its preview, item by item. It is noted in the audit log. */
+        get: operations["restore_changes"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/restores/{id}/start": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Does what the preview has shown. What has come or changed in a mailbox since is left alone. */
+        post: operations["start_restore"];
         delete?: never;
         options?: never;
         head?: never;
@@ -7244,6 +7398,26 @@ export interface components {
             /** @description `us-east-1` if empty. */
             region?: string;
         };
+        /** @description What came of it. */
+        PlaceTrial: {
+            /** @description Files and folders that lie there. */
+            entries: number;
+            /** @description SHA-256 of a certificate that is not believed. */
+            fingerprint?: string | null;
+            /** @description What does not work; missing if all does. */
+            problem?: string | null;
+            /** @description What to do about that. */
+            remedy?: string | null;
+        };
+        /** @description A place to try. */
+        PlaceTrialInput: {
+            /** @description Where it is. */
+            location: components["schemas"]["PlaceLocation"];
+            /** @description Password of the share, or secret key of S3. */
+            secret?: string;
+            /** @description Whether a small file is written there, read and removed. */
+            writes?: boolean;
+        };
         /** @description Something that the cluster is about to do by itself. */
         PlannedAction: {
             /** @description What, such as `node 4 becomes a voter of the domain group`. */
@@ -7596,6 +7770,145 @@ export interface components {
              */
             window_days: number;
         };
+        /** @description A restore. */
+        Restore: {
+            /**
+             * Format: int64
+             * @description When it was asked for.
+             */
+            asked: number;
+            /**
+             * Format: int64
+             * @description Time of the restore point, in milliseconds since 1970.
+             */
+            at: number;
+            /**
+             * Format: uuid
+             * @description Its id.
+             */
+            id: string;
+            /** @description What was asked for. */
+            order: components["schemas"]["RestoreOrder"];
+            preview?: components["schemas"]["RestoreReport"] | null;
+            report?: components["schemas"]["RestoreReport"] | null;
+            /** @description How far it is. */
+            state: components["schemas"]["RestoreState"];
+            /** @description The same in words. */
+            what: string;
+        };
+        /** @description What would happen to one item. */
+        RestoreChange: {
+            /** @description What. */
+            deed: components["schemas"]["RestoreDeed"];
+            /** @description To which. */
+            item: components["schemas"]["SavedItem"];
+        };
+        /** @description A page of what would happen in one folder. */
+        RestoreChanges: {
+            /** @description This page. */
+            items: components["schemas"]["RestoreChange"][];
+            /** @description How many there are in all. */
+            total: number;
+        };
+        /** @description Messages, events and contacts, by what becomes of them. */
+        RestoreCounts: {
+            /**
+             * Format: int64
+             * @description Brought back.
+             */
+            added: number;
+            /**
+             * Format: int64
+             * @description Bytes of what is brought back.
+             */
+            bytes: number;
+            /**
+             * Format: int64
+             * @description Messages that get their flags of then; events and contacts that get their text of then.
+             */
+            changed: number;
+            /**
+             * Format: int64
+             * @description New folders.
+             */
+            folders: number;
+            /**
+             * Format: int64
+             * @description Damaged in the backup.
+             */
+            lost: number;
+            /**
+             * Format: int64
+             * @description Gone to the bin.
+             */
+            removed: number;
+            /**
+             * Format: int64
+             * @description There already, and left alone.
+             */
+            same: number;
+        };
+        /**
+         * @description What happens to an item.
+         * @enum {string}
+         */
+        RestoreDeed: "add" | "change" | "remove";
+        /** @description What would happen in one folder. */
+        RestoreLine: {
+            /** @description Whose mailbox changes. */
+            address: string;
+            /** @description How much. */
+            counts: components["schemas"]["RestoreCounts"];
+            /** @description What is in it. */
+            kind: components["schemas"]["SavedFolderKind"];
+            /**
+             * Format: uuid
+             * @description The mailbox in the restore point.
+             */
+            mailbox: string;
+            /** @description What people call it. */
+            name: string;
+            /** @description Path of the folder there. */
+            path: string;
+        };
+        /** @description Restores. */
+        RestoreList: {
+            /** @description The newest first. */
+            items: components["schemas"]["Restore"][];
+        };
+        /** @description What is to come back, and where. */
+        RestoreOrder: {
+            /** @description All mailboxes of this domain, as it was called then. Either this or `mailbox`. */
+            domain?: string | null;
+            /** @description Only the folder with this path, and those below it. */
+            folder?: string | null;
+            /** @description Only the items of that folder that have these numbers. */
+            items?: number[];
+            /**
+             * Format: uuid
+             * @description This mailbox.
+             */
+            mailbox?: string | null;
+            /**
+             * Format: uuid
+             * @description The plan that has the restore point.
+             */
+            plan: string;
+            /**
+             * Format: int64
+             * @description The restore point.
+             */
+            point: number;
+            /**
+             * Format: uuid
+             * @description Into the mailbox of this account instead of the one that it came from.
+             */
+            to?: string | null;
+            /** @description Name of the folder for `beside`, instead of `Restored <date>`. */
+            under?: string | null;
+            /** @description What becomes of what is there. */
+            way?: components["schemas"]["RestoreWay"];
+        };
         /** @description A restore point in short. */
         RestorePoint: {
             /**
@@ -7631,6 +7944,49 @@ export interface components {
             /** @description The newest first. */
             items: components["schemas"]["RestorePoint"][];
         };
+        /** @description What a restore would do, or has done. */
+        RestoreReport: {
+            /** @description All together. */
+            counts: components["schemas"]["RestoreCounts"];
+            /**
+             * Format: int32
+             * @description Those of them that are done.
+             */
+            done: number;
+            /** @description Why it failed. */
+            error?: string | null;
+            /** @description Of a preview: the folders in which something would change. */
+            lines: components["schemas"]["RestoreLine"][];
+            /**
+             * Format: int32
+             * @description Mailboxes that it is about.
+             */
+            mailboxes: number;
+            /**
+             * Format: int64
+             * @description Such folders for which there was no room in the list.
+             */
+            more_lines: number;
+            /**
+             * Format: int64
+             * @description Problems for which there was no room in the list; the log of warnings has them.
+             */
+            more_problems: number;
+            /** @description What does not come back, and why. */
+            problems: string[];
+            /** @description Why it does not get on at the moment; it is tried again by itself. */
+            waiting?: string | null;
+        };
+        /**
+         * @description How far a restore is.
+         * @enum {string}
+         */
+        RestoreState: "previewing" | "ready" | "running" | "done" | "incomplete" | "failed" | "cancelled";
+        /**
+         * @description What becomes of what is there.
+         * @enum {string}
+         */
+        RestoreWay: "beside" | "missing" | "replace";
         /** @description A release that starts now. */
         Reverted: {
             /** @description Its version. */
@@ -7679,6 +8035,113 @@ export interface components {
          * @enum {string}
          */
         RowState: "new" | "made" | "exists" | "bad";
+        /** @description A folder, calendar or address book in a restore point. */
+        SavedFolder: {
+            /**
+             * Format: int64
+             * @description Their bytes.
+             */
+            bytes: number;
+            /**
+             * Format: int64
+             * @description How many.
+             */
+            items: number;
+            /** @description What is in it. */
+            kind: components["schemas"]["SavedFolderKind"];
+            /** @description What people call it. */
+            name: string;
+            /** @description What names it in requests. */
+            path: string;
+        };
+        /**
+         * @description What is in a folder.
+         * @enum {string}
+         */
+        SavedFolderKind: "mail" | "calendar" | "tasks" | "contacts" | "notes";
+        /** @description The folders of a mailbox in a restore point. */
+        SavedFolders: {
+            /** @description Those of mail first. */
+            items: components["schemas"]["SavedFolder"][];
+        };
+        /** @description An item with its folder. */
+        SavedHit: {
+            /** @description What people call it. */
+            folder: string;
+            /** @description The item. */
+            item: components["schemas"]["SavedItem"];
+            /** @description Path of the folder. */
+            path: string;
+        };
+        /** @description A message, event or contact. */
+        SavedItem: {
+            /** @description Sender of a message. */
+            from: string;
+            /**
+             * Format: int32
+             * @description Its number in its folder.
+             */
+            number: number;
+            /**
+             * Format: int64
+             * @description When it came or was stored, in milliseconds since 1970.
+             */
+            received: number;
+            /**
+             * Format: int32
+             * @description Its bytes.
+             */
+            size: number;
+            /** @description Subject of a message, title of an event or name of a contact. */
+            subject: string;
+        };
+        /** @description A page of items: by folder, the newest first. */
+        SavedItems: {
+            /** @description This page. */
+            items: components["schemas"]["SavedHit"][];
+            /** @description How many there are in all. */
+            total: number;
+        };
+        /** @description A mailbox in a restore point. */
+        SavedMailbox: {
+            /** @description Its address then, or else its name. */
+            address: string;
+            /**
+             * Format: int64
+             * @description Bytes of those.
+             */
+            bytes: number;
+            /** @description Its domain. */
+            domain: string;
+            /**
+             * Format: uuid
+             * @description Its id.
+             */
+            id: string;
+            /**
+             * Format: int64
+             * @description Messages, events and contacts in it.
+             */
+            messages: number;
+            /** @description The name of its owner. */
+            name: string;
+            /** @description It is not there any more: it can only go into another one. */
+            removed: boolean;
+        };
+        /** @description A page of the mailboxes of a restore point. */
+        SavedMailboxes: {
+            /**
+             * Format: int64
+             * @description Time of the point, in milliseconds since 1970.
+             */
+            at: number;
+            /** @description All domains that have mailboxes in the point. */
+            domains: string[];
+            /** @description This page. */
+            items: components["schemas"]["SavedMailbox"][];
+            /** @description How many there are in all. */
+            total: number;
+        };
         /** @description A script. */
         ScriptText: {
             /** @description Sieve (RFC 5228); empty: there is none. */
@@ -9714,6 +10177,117 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["RestorePoints"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    saved_mailboxes: {
+        parameters: {
+            query?: {
+                /** @description Only what has all of these words, without case. */
+                search?: string;
+                /** @description So many are left out. */
+                offset?: number;
+                /** @description At most so many: 50 if left out, up to 1000. */
+                limit?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+                point: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SavedMailboxes"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    saved_folders: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                point: number;
+                mailbox: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SavedFolders"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    saved_items: {
+        parameters: {
+            query?: {
+                /** @description Its path; all folders if left out. */
+                folder?: string;
+                /** @description Only what has all of these words, without case. */
+                search?: string;
+                /** @description So many are left out. */
+                offset?: number;
+                /** @description At most so many: 50 if left out, up to 1000. */
+                limit?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+                point: number;
+                mailbox: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SavedItems"];
                 };
             };
             /** @description Not done; the problem says why and what to do. */
@@ -13147,6 +13721,38 @@ export interface operations {
             };
         };
     };
+    try_place: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PlaceTrialInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PlaceTrial"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_proxies: {
         parameters: {
             query?: never;
@@ -13696,6 +14302,195 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ResourceView"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_restores: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RestoreList"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    prepare_restore: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RestoreOrder"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Restore"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_restore: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Restore"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    cancel_restore: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Restore"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    restore_changes: {
+        parameters: {
+            query: {
+                /** @description The mailbox of the line. */
+                mailbox: string;
+                /** @description Its path. */
+                path: string;
+                /** @description So many are left out. */
+                offset?: number;
+                /** @description At most so many: 50 if left out, up to 1000. */
+                limit?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RestoreChanges"];
+                };
+            };
+            /** @description Not done; the problem says why and what to do. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    start_restore: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Restore"];
                 };
             };
             /** @description Not done; the problem says why and what to do. */
