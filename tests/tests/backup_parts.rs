@@ -116,7 +116,7 @@ fn a_folder_comes_out_of_the_third_of_five_backups_while_mail_comes_and_a_leader
     for folder in &FOLDERS[1..] {
         anna.ok(&format!("CREATE {folder}"))?;
     }
-    let mut points = Vec::new();
+    let (mut points, mut read) = (Vec::new(), 0);
     for round in 1..=5 {
         for folder in &FOLDERS[..] {
             if round == 5 && *folder == "INBOX/Projects/Old" {
@@ -130,18 +130,14 @@ fn a_folder_comes_out_of_the_third_of_five_backups_while_mail_comes_and_a_leader
             anna.ok("CLOSE")?;
         }
         append(&mut bob, "INBOX", round, 2);
-        ask(&cluster, &["backup", "now"]);
+        read += ask(&cluster, &["backup", "now"])["read"].as_u64().unwrap();
         let newest = ask(&cluster, &["backup", "points"])["items"][0]["id"].to_string();
         points.push((newest, mail(&mut anna)));
     }
     let ((third, then), (_, before), of_bob) = (&points[2], &points[4], mail(&mut bob));
     assert_eq!(FOLDERS.map(|folder| then[folder].len()), [12; 4]);
-    let bodies: u64 = files(&folder.path().join("bodies"))
-        .iter()
-        .map(|file| file.metadata().unwrap().len())
-        .sum();
     let saved = ask(&cluster, &["backup", "points"])["items"][0]["bytes"].as_u64().unwrap();
-    assert!(bodies < 2 * saved, "each backup has added only what was new: {bodies} for {saved}");
+    assert!((1..=saved).contains(&read), "each backup reads only what is new: {read} of {saved}");
 
     let bring = [
         "backup",
@@ -222,7 +218,8 @@ fn a_folder_comes_out_of_the_third_of_five_backups_while_mail_comes_and_a_leader
         Ok((output.status.success(), plans["items"][0]["rehearsal"].clone()))
     };
     let (passed, report) = rehearsal()?;
-    assert!(passed && report["passed"] == true && report["messages"] == 70, "{report:#}");
+    // all that was ever added: what was deleted is in the bins
+    assert!(passed && report["passed"] == true && report["messages"] == 105, "{report:#}");
     let file = files(&folder.path().join("bodies")).into_iter().min().unwrap();
     let mut bytes = fs::read(&file)?;
     let middle = bytes.len() / 2;

@@ -35,7 +35,7 @@ export function Browse({ plan, onRestore }: { plan: string; onRestore: (id: stri
         const point = chosen ?? items[0]?.id;
         if (point === undefined) return <Empty title="There is no restore point yet">“Back up now” makes one.</Empty>;
         const at = { id: plan, point };
-        const label = (one: Schemas["RestorePoint"]) => `${when(one.at)} (no. ${one.id}, ${counted(one.messages, "message")}${one.complete ? "" : ", not whole"})`;
+        const label = (one: Schemas["RestorePoint"]) => `${when(one.at)} (${counted(one.messages, "message")}${one.complete ? "" : ", not whole"})`;
         return (
           <Stack gap="lg">
             <NativeSelect label="Restore point" maw={480} value={String(point)} data={items.map((one) => ({ value: String(one.id), label: label(one) }))}
