@@ -32,7 +32,9 @@ fn done(node: &TestNode, words: &[&str]) -> String {
 
 /// Sender, who was signed on, recipients and directions of all mail, the oldest first.
 fn archived(node: &TestNode) -> Vec<String> {
-    let found = wait(PATIENCE, || node.json(["archive", "search", "--by", "chen"])).unwrap();
+    let found = wait(PATIENCE, || node.json(["archive", "search", "--by", "chen"]));
+    let status = || run(node, &["cluster", "status"]).1;
+    let found = found.unwrap_or_else(|error| panic!("{error:#}\n{}\n{}", status(), node.log()));
     let line = |one: &serde_json::Value| {
         let to =
             one["recipients"].as_array().unwrap().iter().map(|to| [&to["address"], &to["reached"]]);
@@ -95,6 +97,25 @@ fn all_mail_is_archived_once_and_outlives_its_node_and_the_cluster() {
     assert!(run(one, &["archive", "search", "--by", "admin"]).1.contains("right to search"));
     assert_eq!(one.json(["audit", "for words \"pump\""]).unwrap()[0]["who"], "chen@example.test");
 
+    // nor does an administrator of the domain get the right with a new password
+    let clerk = json!({"name": "clerk", "rights": "own_domain", "password": PASSWORD});
+    assert_eq!(admin.request("POST", "/api/v1/users", Some(&clerk)).unwrap().0, 201);
+    let id = one.json(["user", "show", "chen"]).unwrap()["id"].clone();
+    let (clerk, path) = (web("clerk"), format!("/api/v1/users/{}/password", id.as_str().unwrap()));
+    let reset = || clerk.request("PUT", &path, Some(&json!({"password": PASSWORD}))).unwrap().0;
+    assert_eq!(reset(), 403);
+    done(one, &["archive", "revoke", "chen"]);
+    assert_eq!(status(&chen, "/api/v1/archive/messages"), 403);
+    assert_eq!(reset(), 204);
+    done(one, &["archive", "grant", "chen", "--domain", "example.test"]);
+
+    assert!(done(one, &["archive", "keep", "2190", "--direction", "in"]).contains("2190"));
+    assert!(run(one, &["archive", "keep", "0"]).1.contains("1 to 36500 days"));
+    let hold = ["archive", "hold", "Anna@example.test", "--until", "1970-01-01", "--reason", "why"];
+    let hold = one.json(hold).unwrap();
+    assert!(hold["mailbox"] == true && hold["before"] == 86_400_000, "{hold}");
+    done(one, &["archive", "lift", hold["id"].as_str().unwrap()]);
+
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).display().to_string();
     done(one, &["archive", "export", &path("all.zip"), "--by", "chen"]);
@@ -127,4 +148,9 @@ fn all_mail_is_archived_once_and_outlives_its_node_and_the_cluster() {
     let after = archived(cluster.node(1));
     assert!(after.len() == 4 && after[..3] == all, "{after:?}");
     assert!(done(cluster.node(1), &["archive", "verify"]).contains("The archive is unchanged."));
+    let mut seals = cluster.node(1).json(["archive", "volumes"]).unwrap();
+    seals[0]["seal"] = json!({"number": 9, "hash": "00"});
+    fs::write(path("seals"), seals.to_string()).unwrap();
+    let (holds, text) = run(cluster.node(1), &["archive", "verify", "--against", &path("seals")]);
+    assert!(!holds && text.contains("the seal at record 9 is broken"), "{text}");
 }

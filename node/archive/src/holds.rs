@@ -63,11 +63,6 @@ pub fn holds(directory: &Directory) -> Vec<(Uuid, Hold)> {
     .collect()
 }
 
-/// Whether any hold is on the mailbox of an account.
-pub fn is_held(directory: &Directory, account: AccountId) -> bool {
-    Held::of(directory, account).any()
-}
-
 /// The holds on one mailbox.
 #[derive(Clone, Debug, Default)]
 pub struct Held(pub Vec<Hold>);

@@ -25,7 +25,7 @@ use posthouse_store::{StoreError, Stores};
 pub use chain::Verified;
 pub use entry::entry;
 pub use export::{CheckedExport, EXPORT_DONE, Export, check_export};
-pub use holds::{Held, Hold, holds, is_held};
+pub use holds::{Held, Hold, holds};
 pub use rights::{Right, Searcher};
 pub use rules::{Retention, Rules, Scope, archives};
 pub use seals::{Seal, Sealing};
