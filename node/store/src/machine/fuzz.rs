@@ -207,11 +207,33 @@ pub(crate) fn seeds() -> Vec<Bytes> {
         due: Timestamp(9),
         report: Some(Box::new(report)),
     });
+    requests.extend(archiving());
     requests.extend(moving::fuzz::seeds());
     requests.extend(emails::fuzz::seeds(ANNA));
     requests.extend(bin::fuzz::seeds(ANNA, CALENDAR));
     // ids that furniture does not have
     encoded(requests).into_iter().map(|bytes| renumbered(&bytes)).collect()
+}
+
+fn archiving() -> [Request; 2] {
+    let entry = crate::Entry {
+        delivery: crate::DeliveryId(9),
+        ways: vec![(None, crate::Direction::In)],
+        sender: crate::Party::default(),
+        recipients: Vec::new(),
+        signed_on: Vec::new(),
+        client: None,
+        author: "a@x.test".into(),
+        subject: "one".into(),
+    };
+    let filings = vec![crate::Filing { message: 0, entry }];
+    let take = crate::ArchiveChange::Take {
+        volume: MailboxId::volume(crate::Month(1), &[1; 32]),
+        modseq: 4,
+        rows: vec![(1, Timestamp(2), true), (3, Timestamp(4), false)],
+        bodies: ["record", "message", "seal"].map(|text| Message(text.into())).to_vec(),
+    };
+    [Request::Archived { request: Box::new(deliver()), filings }, Request::ChangeArchive(take)]
 }
 
 fn renumbered(data: &[u8]) -> Bytes {
@@ -296,7 +318,7 @@ mod tests {
     #[test]
     fn mutated_commands_are_answered_and_leave_every_count_right() {
         let seeds = seeds();
-        assert_eq!(seeds.len(), 64);
+        assert_eq!(seeds.len(), 66);
         let mut random = StdRng::seed_from_u64(31);
         let mut decoded = 0;
         for round in 0..3_000 {
