@@ -56,7 +56,13 @@ impl Cluster {
             return self.stay().await;
         }
         let view = self.world().await;
-        match placement::can_leave(&view, NodeId(self.parts.node)) {
+        let me = NodeId(self.parts.node);
+        // between two leaders nobody says who the members are: the store may still need this vote
+        if view.stores.iter().any(|store| store.stuck.voters.contains(&me)) {
+            tracing::info!(target: "operation", waits_for = "a store has no leader.", "this node leaves");
+            return;
+        }
+        match placement::can_leave(&view, me) {
             Ok(()) => {
                 let change = Change::RemoveNode { id: self.parts.node, force: false };
                 let actor = Actor::System("this node leaves".into());
