@@ -9,6 +9,7 @@ use utoipa::ToSchema;
 use crate::{
     Archive, ArchiveError, Result, Seal, Sealing,
     rows::{Row, Rows, between, hex},
+    seals::erasure,
 };
 
 /// Problems that are told of one volume.
@@ -39,6 +40,8 @@ pub(crate) struct Walk {
     /// The newest record that is never erased.
     pub(crate) lasting: Option<(Uid, BodyHash)>,
     erased: u64,
+    /// The records of erasures, and their hashes as they are announced.
+    erasures: Vec<(Uid, String)>,
     /// What the record behind the next one names; `None` where that is not known.
     expected: Option<BodyHash>,
     gaps: BTreeMap<BodyHash, Gap>,
@@ -79,6 +82,7 @@ impl Walk {
         self.lasting.get_or_insert((number, stored.link));
         self.unseen.remove(&(number, hex(&stored.link.0)));
         if let Recorded::Erased(gaps) = record.what {
+            self.erasures.push((number, erasure(&gaps)));
             self.erased += gaps.iter().map(|gap| u64::from(gap.count)).sum::<u64>();
             self.gaps.extend(gaps.into_iter().map(|gap| (gap.link, gap)));
         }
@@ -102,12 +106,20 @@ impl Archive {
                 "the seal at record {number} is broken: it was cut off or written anew"
             ));
         }
-        let allowed = Sealing::of(&self.directory, volume.id).erased;
+        let Sealing { seal, erased: allowed, announced, .. } =
+            Sealing::of(&self.directory, volume.id);
+        // the others were compared before they were sealed
+        let sealed = seal.map_or(0, |seal| seal.number);
+        let forged = (walk.erasures.iter())
+            .find(|(number, hash)| *number > sealed && !announced.contains(hash))
+            .map(|(number, _)| *number);
         if walk.erased > allowed {
             walk.problem(format!(
                 "{} messages were erased, only {allowed} by retention",
                 walk.erased
             ));
+        } else if let Some(number) = forged {
+            walk.problem(format!("the erasure in record {number} is not of retention"));
         }
         if !walk.problems.is_empty() && self.has_erased_since(volume).await? {
             return Err(ArchiveError::Unavailable(

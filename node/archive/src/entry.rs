@@ -1,6 +1,6 @@
 //! Whether a message is archived, and what is written down of its envelope.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use posthouse_directory::{AccountId, Directory, Target};
 use posthouse_message::{Header, addresses, decode_words};
@@ -11,6 +11,9 @@ use crate::Rules;
 
 /// Characters of a subject or an author that are kept beside the message.
 const LONGEST: usize = 500;
+/// People in an envelope after whom nobody is named again: hundreds of addresses may lead to the same thousands, and a store takes no
+/// request of that size.
+const REPEATED: usize = 1000;
 
 /// The envelope of a message as the archive keeps it; `None` if the rules do not want it. From memory.
 pub fn entry(directory: &Directory, arriving: &Arriving<'_>) -> Option<Entry> {
@@ -27,8 +30,7 @@ pub fn entry(directory: &Directory, arriving: &Arriving<'_>) -> Option<Entry> {
     let owner = if is_ours { directory.with_address(written) } else { Vec::new() };
     let sender = Party { address: sender.to_owned(), account: owner.first().map(|one| one.id.0) };
     let signed_on: Vec<_> = provenance.signed_on.iter().map(|id| person(directory, id.0)).collect();
-    let recipients: Vec<_> =
-        provenance.recipients.iter().map(|to| recipient(directory, to)).collect();
+    let recipients = recipients(directory, &provenance.recipients);
 
     let mut from = BTreeSet::from_iter(domain_of(directory, written));
     from.extend(signed_on.iter().filter_map(|one| home_of(directory, one)));
@@ -79,21 +81,28 @@ fn ways(
     ways
 }
 
-fn recipient(directory: &Directory, to: &Addressed) -> Recipient {
-    let elsewhere = |address: &String| Party { address: address.clone(), account: None };
-    let mut reached: Vec<_> = (to.reached.iter())
-        .map(|one| match one {
-            Reached::Mailbox(mailbox) => person(directory, mailbox.0),
-            Reached::Address(address) => elsewhere(address),
-        })
-        .collect();
-    if reached.is_empty() {
-        reached.extend(directory.resolve(&to.address).targets.iter().map(|one| match one {
+fn recipients(directory: &Directory, all: &[Addressed]) -> Vec<Recipient> {
+    let (mut named, mut count) = (HashSet::new(), 0);
+    let recipient = |to: &Addressed| {
+        let target = |one: &Reached| match one {
+            Reached::Mailbox(mailbox) => Target::Mailbox(AccountId(mailbox.0)),
+            Reached::Address(address) => Target::Remote(address.clone()),
+        };
+        let mut targets: Vec<_> = to.reached.iter().map(target).collect();
+        if targets.is_empty() {
+            targets.extend(directory.resolve(&to.address).targets);
+        }
+        // for each domain, as the directions go by that
+        let domain = domain_of(directory, &to.address);
+        targets.retain(|one| named.insert((domain, one.clone())) || count < REPEATED);
+        count += targets.len();
+        let party = |one| match one {
             Target::Mailbox(account) => person(directory, account.0),
-            Target::Remote(address) => elsewhere(address),
-        }));
-    }
-    Recipient { address: to.address.clone(), reached }
+            Target::Remote(address) => Party { address, account: None },
+        };
+        Recipient { address: to.address.clone(), reached: targets.into_iter().map(party).collect() }
+    };
+    all.iter().map(recipient).collect()
 }
 
 fn person(directory: &Directory, id: Uuid) -> Party {

@@ -6,11 +6,14 @@ use posthouse_store::{ArchiveChange, Gap, Month, Recorded, Sought, Uid, Volume};
 use crate::{
     Archive, Result, Rules, Sealing, holds,
     rows::{Row, Rows, between},
+    seals::erasure,
 };
 
 const DAY: u64 = 24 * 3600 * 1000;
 /// Messages that one command erases at most: others wait for no more than that.
 const PORTION: u32 = 500;
+/// Erasures after which a volume is sealed: until then the directory has each of them.
+const UNSEALED: usize = 20;
 
 impl Archive {
     /// Erases what has had its time by `now`, and seals what is new; how many messages went. For one node at a time. What fails in one
@@ -56,12 +59,25 @@ impl Archive {
             let (numbers, gaps) = self.due(&some, now);
             if !numbers.is_empty() {
                 let mut sealing = Sealing::of(&self.directory, volume.id);
-                sealing.erased += numbers.len() as u64;
+                // one that has failed is announced once more
+                if sealing.announced.insert(erasure(&gaps)) {
+                    sealing.erased += numbers.len() as u64;
+                }
                 let what = format!("retention erases {} messages", numbers.len());
                 self.note(volume.id, &sealing, &what).await?;
+                // a hold may have come while that was written
+                if self.due(&some, now).0 != numbers {
+                    break;
+                }
                 erased += numbers.len() as u64;
                 self.change(&volume, ArchiveChange::Erase { volume: volume.id, numbers, gaps })
                     .await?;
+                if sealing.announced.len() >= UNSEALED {
+                    self.seal(self.volume(volume.id).await?).await?;
+                    if !Sealing::of(&self.directory, volume.id).problem.is_empty() {
+                        break;
+                    }
+                }
             }
             // people at work get as much time
             clock.sleep(clock.monotonic().saturating_sub(started)).await;

@@ -1,7 +1,9 @@
 //! Seals: the hash of a volume's newest record, noted outside its store. Whoever cuts a chain off or writes it anew breaks them.
 
+use std::collections::BTreeSet;
+
 use posthouse_directory::{Actor, Change, Directory, Space};
-use posthouse_store::{ArchiveChange, MailboxId, Volume};
+use posthouse_store::{ArchiveChange, Gap, MailboxId, Volume};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -26,8 +28,20 @@ pub struct Sealing {
     pub seal: Option<Seal>,
     /// How many messages retention has set out to erase.
     pub erased: u64,
+    /// The hashes of the erasures that it has set out to do since the last seal. A gap leads the chain to whatever it names, so a
+    /// number of messages would not do.
+    pub announced: BTreeSet<String>,
     /// Why it gets no new seal, and nothing is erased from it.
     pub problem: String,
+}
+
+/// What an erasure is called in [`Sealing::announced`].
+pub(crate) fn erasure(gaps: &[Gap]) -> String {
+    let mut hasher = blake3::Hasher::new();
+    for gap in gaps {
+        hasher.update(&gap.previous.0).update(&gap.link.0).update(&gap.count.to_be_bytes());
+    }
+    hex(hasher.finalize().as_bytes())
 }
 
 impl Sealing {
@@ -85,6 +99,7 @@ impl Archive {
             || "it is in order again".to_owned(),
             |seal| format!("sealed at record {}, {}", seal.number, seal.hash),
         );
-        self.note(volume.id, &Sealing { seal, problem: String::new(), ..before }, &what).await
+        let now = Sealing { seal, erased: before.erased, ..Sealing::default() };
+        self.note(volume.id, &now, &what).await
     }
 }

@@ -4,8 +4,8 @@ use std::time::Instant;
 
 use posthouse_store::{
     Direction::{In, Out},
-    Facts, FlagChange, Flags, Holding, Message, ObjectChange, ObjectKind, Only, Refusal, Report,
-    SubmissionChange, UidSet,
+    Facts, FlagChange, Flags, Holding, Message, ObjectChange, ObjectKind, Only, Reached, Refusal,
+    Report, SubmissionChange, UidSet,
 };
 
 use super::*;
@@ -78,6 +78,24 @@ async fn what_is_repeated_handed_on_or_refused_is_not_archived_again() {
     ];
     assert_eq!(reached.collect::<Vec<_>>(), wanted);
     assert_eq!((&*found.sender, &*found.author), ("pal@far.test", "writer@far.test"));
+    site.end().await;
+}
+
+#[tokio::test]
+async fn many_addresses_of_the_same_people_do_not_make_a_delivery_fail() {
+    let site = Site::on().await;
+    let member = |number| format!("member{number}@{}.test", "far".repeat(60));
+    let members: Vec<_> = (0..500).map(|number| Reached::Address(member(number))).collect();
+    let list =
+        |number| Addressed { address: format!("list{number}@one.test"), reached: members.clone() };
+    let mut provenance = Provenance { recipients: (0..100).map(list).collect(), ..stranger(&[]) };
+    provenance.recipients[99].reached.push(Reached::Mailbox(MailboxId(ANNA.0)));
+    let request = site.delivery("pal@far.test", ANNA, &text("to all"));
+    let answer = site.stores.accepting(|| provenance).request(request).await;
+    assert!(matches!(answer, Ok(Response::Accepted { .. })), "{answer:?}");
+    let [found] = &site.find(Question::default()).await[..] else { panic!() };
+    assert_eq!((found.recipients.len(), found.recipients[1].reached.len()), (100, 500));
+    assert_eq!(found.recipients[99].reached, ["anna@one.test"]);
     site.end().await;
 }
 

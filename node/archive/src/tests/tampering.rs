@@ -5,8 +5,8 @@ use rusqlite::params;
 
 use super::*;
 use crate::{
-    Retention, Sealing,
-    rows::{Row, between, hash},
+    Retention, Seal, Sealing,
+    rows::{Row, between, hash, hex},
 };
 
 const RECORDS: &str = "folder = (SELECT id FROM folders WHERE name = 'Records')";
@@ -122,7 +122,9 @@ async fn a_chain_that_is_written_anew_breaks_its_seal_and_is_left_as_it_is() {
     assert_eq!(site.problems().await, [after.problem]);
 
     // who has the directory too is found out only by a seal that was kept elsewhere
-    site.archive.note(volume, &Sealing { erased: 1, ..Sealing::default() }, "").await.unwrap();
+    let anew = Some(Seal { number: 7, hash: hex(&previous.unwrap().0) });
+    let anew = Sealing { seal: anew, erased: 1, ..Sealing::default() };
+    site.archive.note(volume, &anew, "").await.unwrap();
     assert_eq!(site.problems().await, [""; 0]);
     assert_eq!(site.archive.verify(volume, 0, &[seal]).await.unwrap().problems.len(), 1);
     site.end().await;
@@ -145,5 +147,25 @@ async fn an_erasure_that_retention_has_not_announced_is_found() {
     );
     site.archive.change(&volume, erase(4)).await.unwrap();
     assert_eq!(site.problems().await, ["2 messages were erased, only 1 by retention"]);
+    site.end().await;
+}
+
+#[tokio::test]
+async fn a_gap_that_leads_past_sealed_records_is_found_and_not_sealed() {
+    let site = sealed().await;
+    let volume = site.volumes().await[0];
+    let before = Sealing::of(&site.archive.directory, volume.id);
+    assert!(before.announced.is_empty(), "{before:?}");
+    // all but the seal goes, the real erasure too: one message is as much as retention has announced
+    let (previous, link) = (volume.id.first_link(), site.row(6).await.stored.link);
+    let gaps = vec![Gap { previous, link, count: 1 }];
+    let erase = ArchiveChange::Erase { volume: volume.id, numbers: vec![5], gaps };
+    site.archive.change(&volume, erase).await.unwrap();
+    let sql = format!("DELETE FROM items WHERE {RECORDS} AND uid < 7");
+    assert_eq!(site.database(1).execute(&sql, []), Ok(4));
+
+    assert_eq!(site.problems().await, ["the erasure in record 8 is not of retention"]);
+    site.keep_up(2).await;
+    assert_eq!(Sealing::of(&site.archive.directory, volume.id).seal, before.seal);
     site.end().await;
 }

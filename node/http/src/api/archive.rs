@@ -80,7 +80,7 @@ pub(crate) async fn list_volumes(
     ids.dedup();
     let view = |id: MailboxId| {
         let volume = there.iter().find(|volume| volume.id == id);
-        let Sealing { seal, erased, problem } = Sealing::of(&context.directory, id);
+        let Sealing { seal, erased, problem, .. } = Sealing::of(&context.directory, id);
         ArchiveVolume {
             id: id.0.simple().to_string(),
             month: id.month().to_string(),
