@@ -8,7 +8,7 @@ mod rehearse;
 
 use std::collections::{HashMap, HashSet};
 
-use posthouse_foreign::{Entry, Folder, Trouble};
+use posthouse_foreign::{Entry, Folder, Listing, Trouble};
 use posthouse_store::{Flags, FolderId, FolderUse, Uid, UidSet};
 
 use crate::{
@@ -28,7 +28,10 @@ struct There<'a> {
     shelf: Hash,
     /// What it is called here, if it has to be made.
     name: String,
-    has_new: bool,
+    /// So many messages were new when it was compared.
+    new: u64,
+    /// It was listed whole then.
+    is_sure: bool,
 }
 
 /// A message that was brought, and is not listed any more.
@@ -48,6 +51,8 @@ struct Mail<'a> {
     /// Folders here.
     ours: HashMap<u64, posthouse_store::Folder>,
     missing: HashMap<Hash, Vec<Missing>>,
+    /// For each shelf, the keys that its last listing lacked.
+    missed: HashMap<Hash, HashSet<String>>,
     /// For folders here, the messages that did not come from this origin; read when first needed.
     others: HashMap<u64, HashMap<Hash, Vec<Uid>>>,
     /// Sizes of new messages that could not be read: each may be one of the missing.
@@ -83,10 +88,11 @@ pub(crate) async fn bring(
     let run = visit.run;
     let ours = run.here.folders().await?;
     let by_use = ours.iter().rev().map(|folder| (folder.purpose, folder.name.clone())).collect();
-    let (missing, others, unread, bins) = Default::default();
+    let (missing, missed, others, unread, bins) = Default::default();
     let ours = ours.into_iter().map(|folder| (folder.id.0, folder)).collect();
     let (room, is_whole) = (run.here.room().await?, visit.is_whole);
-    let mut mail = Mail { visit, ledger, ours, missing, others, unread, is_whole, bins, room };
+    let mut mail =
+        Mail { visit, ledger, ours, missing, missed, others, unread, is_whole, bins, room };
     let mut all = Vec::new();
     for ((folder, named), purpose) in folders.iter().zip(names(folders, &by_use)).zip(uses(folders))
     {
@@ -95,7 +101,7 @@ pub(crate) async fn bring(
             run.tally.remark(&called(folder), "its name", &why);
         }
         let mut there =
-            There { folder, shelf: visit.shelf(folder), name: named.name, has_new: false };
+            There { folder, shelf: visit.shelf(folder), name: named.name, new: 0, is_sure: false };
         if matches!(purpose, Some(FolderUse::Trash | FolderUse::Junk)) {
             mail.bins.insert(there.shelf);
         }
@@ -107,7 +113,12 @@ pub(crate) async fn bring(
     mail.miss_folders(&listed);
     // a message that was moved while the folders were listed is in none of the lists
     let looks_again = run.is_last && !mail.missing.is_empty();
-    for there in all.iter().filter(|there| there.has_new || looks_again) {
+    for there in &all {
+        // nothing is deleted on the word of one listing
+        let lacks = run.follows && mail.missed.get(&there.shelf).is_some_and(|it| !it.is_empty());
+        if there.new == 0 && !looks_again && !lacks {
+            continue;
+        }
         let done = match run.job {
             Job::Survey => Ok(()),
             Job::Rehearsal => mail.rehearse(source, there).await,
@@ -148,7 +159,7 @@ impl Mail<'_> {
         self.is_whole &= is_sure;
         let new = listing.found.iter().filter(|entry| self.known(there.shelf, entry).is_none());
         let new = Amount::of(folder, new);
-        there.has_new = new.messages > 0;
+        (there.new, there.is_sure) = (new.messages, is_sure);
         let name = self.linked(there.shelf).map_or(&there.name, |ours| &ours.name);
         run.tally.found(folder, name, Amount::of(folder, &listing.found), new);
         let keys: HashSet<&str> = listing.found.iter().map(|entry| entry.key.as_str()).collect();
@@ -162,9 +173,20 @@ impl Mail<'_> {
         Ok(())
     }
 
+    /// Notes what a listing lacks, and forgets what only the one before has lacked.
     fn miss(&mut self, shelf: Hash, but: &HashSet<&str>, is_sure: bool, may_go: bool) {
+        let missed = self.missed.entry(shelf).or_default();
+        if missed.extract_if(|key| but.contains(key.as_str())).count() > 0 {
+            self.missing.retain(|_, all| {
+                all.retain(|it| it.shelf != shelf || missed.contains(&it.key));
+                !all.is_empty()
+            });
+        }
         let all = self.ledger.shelves.get(&shelf).into_iter().flat_map(|shelf| &shelf.messages);
         for (key, brought) in all.filter(|(key, _)| !but.contains(key.as_str())) {
+            if !missed.insert(key.clone()) {
+                continue;
+            }
             let missing =
                 Missing { shelf, key: key.clone(), brought: brought.clone(), is_sure, may_go };
             self.missing.entry(brought.hash).or_default().push(missing);
@@ -181,10 +203,21 @@ impl Mail<'_> {
         }
     }
 
-    /// The new entries of a folder, without those that are too large.
+    /// The new entries of a folder, without those that are too large. It is listed again, and need not be as it was.
     async fn news(&mut self, source: &mut Patient, there: &There<'_>) -> Result<Vec<Entry>, Fault> {
-        let mut entries = source.list(there.folder).await?.found;
+        let Listing { found: mut entries, problems } = source.list(there.folder).await?;
+        let keys: HashSet<&str> = entries.iter().map(|entry| entry.key.as_str()).collect();
+        self.miss(there.shelf, &keys, problems.is_empty(), false);
         entries.retain(|entry| self.known(there.shelf, entry).is_none());
+        let (tally, folder) = (&self.visit.run.tally, called(there.folder));
+        let fewer = there.new.saturating_sub(entries.len() as u64);
+        if there.is_sure && !problems.is_empty() {
+            tally.problems(&folder, &problems);
+        } else if fewer > 0 {
+            let why = "they were listed, and then no more: they may have been deleted meanwhile";
+            tally.missing(&folder, &format!("{fewer} messages"), why);
+        }
+        self.is_whole &= problems.is_empty() && fewer == 0;
         let most = self.visit.run.max_message;
         for entry in entries.extract_if(.., |entry| entry.size > most) {
             let why = format!("messages have {most} bytes at most: raise smtp.max_message_bytes");

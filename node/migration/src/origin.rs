@@ -127,13 +127,11 @@ impl Origin {
 
     /// Who gets a password, and how. One that is kept is used only while this stays the same.
     pub(crate) fn receiver(&self) -> String {
-        match self {
-            Self::Imap { host, port, security: Security::None, .. } => {
-                format!("{host}:{port}, clear")
-            }
-            Self::Imap { host, port, .. } => format!("{host}:{port}"),
-            _ => self.address(),
-        }
+        let Self::Imap { host, port, security, sign_on, .. } = self else { return self.address() };
+        let clear = if *security == Security::None { ", clear" } else { "" };
+        // this secret goes to Microsoft; the server gets only a token
+        let token = if matches!(sign_on, SignOn::Microsoft { .. }) { ", token" } else { "" };
+        format!("{host}:{port}{clear}{token}")
     }
 
     /// Whether it is opened by each person's own password.

@@ -11,6 +11,8 @@ const PAUSES: [u32; 6] = [0, 1, 2, 5, 15, 40];
 const TRIES: usize = 3;
 /// Most entries and bytes that are fetched and stored in one go.
 const PORTION: (usize, u64) = (250, 4 << 20);
+/// With so many bytes in hand no more of a portion is fetched: its sizes were wrong.
+const MAX_HELD: usize = 256 << 20;
 
 /// Entries in portions.
 pub(crate) fn portions(mut entries: &[Entry]) -> Vec<&[Entry]> {
@@ -77,6 +79,12 @@ impl Patient {
     ) -> Result<Vec<Fetched>, Trouble> {
         let (mut all, mut left) = (Vec::with_capacity(entries.len()), vec![(entries, 0)]);
         while let Some((part, tries)) = left.pop() {
+            let size = |it: &Fetched| if let Fetched::Bytes(bytes) = it { bytes.len() } else { 0 };
+            if all.iter().map(size).sum::<usize>() > MAX_HELD {
+                let why = "messages before it are far larger than the server said: run again";
+                all.resize(entries.len(), Fetched::Broken(why.into()));
+                break;
+            }
             let next = if part.len() == entries.len() && tries == 0 { next } else { &[] };
             let why = match self.source.fetch(folder, part, next).await {
                 Ok(fetched) if fetched.len() == part.len() => {

@@ -16,6 +16,9 @@ use crate::{
     tally::Tally,
 };
 
+/// So many may be all that there was, and yet have been deleted on purpose.
+pub(crate) const FEW: usize = 10;
+
 /// What is to be done, and with what.
 pub(crate) struct Run {
     pub here: Here,
@@ -65,7 +68,7 @@ impl Visit<'_> {
 
     /// Whether so much is missing there that it is rather a mishap than somebody who tidies up.
     pub(crate) fn is_too_much(&self, gone: usize, of: usize, what: &str) -> bool {
-        let is_too_much = (gone > 100 && gone * 2 > of) || (gone > 10 && gone == of);
+        let is_too_much = (gone > 100 && gone * 2 > of) || (gone > FEW && gone == of);
         if is_too_much {
             let why = "they are gone there, but stay here: so many are not deleted by a move";
             self.run.tally.remark("", &format!("{gone} of {of} {what}"), why);

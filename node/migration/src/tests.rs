@@ -2,10 +2,11 @@
 
 mod mail;
 mod objects;
+mod odd;
 mod runner;
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::{BTreeMap, HashSet, VecDeque},
     sync::Arc,
     time::Duration,
 };
@@ -134,6 +135,10 @@ struct Has {
     fetched: usize,
     /// Folders that cannot be opened, and messages that end the line.
     bad: HashSet<String>,
+    /// For folders, what their next listings are instead; `None`: as it is.
+    odd: BTreeMap<String, VecDeque<Option<Listing<Entry>>>>,
+    /// Larger portions end the line.
+    at_once: Option<usize>,
 }
 
 /// The old server.
@@ -218,7 +223,10 @@ impl Source for Old {
         &'a mut self,
         folder: &'a Folder,
     ) -> BoxFuture<'a, Result<Listing<Entry>, Trouble>> {
-        let has = self.0.lock();
+        let mut has = self.0.lock();
+        if let Some(odd) = has.odd.get_mut(&folder.key).and_then(VecDeque::pop_front).flatten() {
+            return Box::pin(async { Ok(odd) });
+        }
         let all: Vec<_> = has.folders[&folder.key].1.iter().map(|it| it.0.clone()).collect();
         let is_bad = has.bad.contains(&folder.key);
         Box::pin(async move {
@@ -239,6 +247,9 @@ impl Source for Old {
             .iter()
             .find(|it| it.0.key == entry.key)
         {
+            _ if has.at_once.is_some_and(|most| entries.len() > most) => {
+                Err(Trouble::Passing("too much".into()))
+            }
             _ if has.bad.contains(&entry.key) => Err(Trouble::Passing("dropped".into())),
             Some((_, bytes)) => Ok(Fetched::Bytes(bytes.clone())),
             None => Ok(Fetched::Gone),

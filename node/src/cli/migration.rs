@@ -293,7 +293,9 @@ pub(super) async fn migration(session: &Session, command: MigrationCommand) -> R
             order(session, which, "stop", "Stopped. The next run goes on from there.").await
         }
         C::Finish(which) => {
-            order(session, which, "finish", "Finished. Its passwords are gone.").await
+            let left = progress::left_behind(session, &path(session, &which.name).await?).await?;
+            let says = format!("Finished. Its passwords are gone.{left}");
+            order(session, which, "finish", &says).await
         }
         C::Status(which) => {
             let path = path(session, &which.name).await?;
@@ -326,8 +328,10 @@ pub(super) async fn migration(session: &Session, command: MigrationCommand) -> R
             follow(session, &path, is_meant, true).await
         }
         C::Remove(which) => {
-            let removed = session.delete(&path(session, &which.name).await?).await?;
-            session.done("Removed. What has come stays.", &removed)
+            let path = path(session, &which.name).await?;
+            let left = progress::left_behind(session, &path).await?;
+            let removed = session.delete(&path).await?;
+            session.done(&format!("Removed. What has come stays.{left}"), &removed)
         }
     }
 }

@@ -11,6 +11,8 @@ use crate::{Folder, Listing, Problem, Role, Trouble};
 const MAX_FOLDERS: usize = 100_000;
 /// Longest name in bytes.
 const MAX_NAME: usize = 4096;
+/// No longer mark means anything to us.
+const MAX_MARK: usize = 32;
 const ROLES: [(&str, Role); 6] = [
     ("\\sent", Role::Sent),
     ("\\drafts", Role::Drafts),
@@ -86,8 +88,8 @@ impl Tree {
             }
             [word, _, _, rest @ ..] if word.is("LSUB") => self.subscribed.extend(name(rest)),
             [word, Value::List(marks), separator, rest @ ..] if word.is("LIST") => {
-                let marks = marks.iter().filter_map(Value::text).take(32);
-                let marks = marks.map(str::to_ascii_lowercase).collect();
+                let marks = marks.iter().filter_map(Value::text).filter(|it| it.len() <= MAX_MARK);
+                let marks = marks.take(32).map(str::to_ascii_lowercase).collect();
                 let separator = separator.text().filter(|_| !separator.is("NIL"));
                 let separator = separator.and_then(|text| text.chars().next());
                 match name(rest) {
@@ -117,7 +119,12 @@ impl Tree {
             what: format!("{} folders", self.unread),
             why: "the server names them in a way that cannot be read".into(),
         });
-        Listing { found, problems: problem.into_iter().collect() }
+        let none = self.listed.is_empty().then(|| Problem {
+            what: "all folders but INBOX".into(),
+            why: "the server lists no folder at all: look at the mailbox with a mail program"
+                .into(),
+        });
+        Listing { found, problems: problem.or(none).into_iter().collect() }
     }
 
     fn folder(&self, name: &[u8], listed: &Listed) -> Option<Folder> {

@@ -10,6 +10,8 @@ use crate::{Entry, Fetched, Flags, Listing, Problem, Trouble};
 
 /// Most messages of one folder.
 const MAX_MESSAGES: usize = 5_000_000;
+/// Most memory for the keywords of one folder.
+const MAX_KEYWORD_BYTES: usize = 128 << 20;
 const SYSTEM: [(&str, u8); 5] = [
     ("\\Seen", Flags::SEEN),
     ("\\Answered", Flags::ANSWERED),
@@ -65,11 +67,12 @@ pub(super) struct Listed {
     elsewhere: Option<HashSet<Vec<u8>>>,
     entries: BTreeMap<u32, (Entry, bool)>,
     expunged: usize,
+    keyword_bytes: usize,
 }
 
 impl Listed {
     pub(super) fn new(examined: Examined, elsewhere: Option<HashSet<Vec<u8>>>) -> Self {
-        Self { examined, elsewhere, entries: BTreeMap::new(), expunged: 0 }
+        Self { examined, elsewhere, entries: BTreeMap::new(), expunged: 0, keyword_bytes: 0 }
     }
 
     pub(super) fn command(&self) -> Command {
@@ -89,6 +92,8 @@ impl Listed {
         entry.key = format!("{}:{uid}", self.examined.validity);
         if let Some(list) = fields.get("FLAGS") {
             entry.flags = flags(list.list());
+            let sizes = entry.flags.keywords.iter().map(|word| size_of::<String>() + word.len());
+            self.keyword_bytes += sizes.sum::<usize>();
         }
         if let Some(text) = fields.get("INTERNALDATE").and_then(Value::text) {
             entry.received = date(text);
@@ -97,6 +102,9 @@ impl Listed {
         if let (Some(labels), Some(elsewhere)) = (fields.get("X-GM-LABELS"), &self.elsewhere) {
             let mut labels = labels.list().iter().filter_map(Value::bytes);
             *is_elsewhere = labels.any(|label| elsewhere.contains(label.as_ref()));
+        }
+        if self.keyword_bytes > MAX_KEYWORD_BYTES {
+            return Err(Trouble::Lasting("a folder has more than 128 MB of keywords".into()));
         }
         if self.entries.len() > MAX_MESSAGES {
             return Err(Trouble::Lasting(format!(

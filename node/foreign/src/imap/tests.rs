@@ -290,7 +290,8 @@ async fn administrators_sign_on_in_the_way_of_each_server() {
         let (port, served) = server(vec![script]).await;
         let folders = Imap::new(account(port, proof)).folders().await;
         served.await.unwrap();
-        assert_eq!(folders.unwrap().found[0].role, Role::Inbox);
+        let Listing { found, problems } = folders.unwrap();
+        assert_eq!((found[0].role, &*problems[0].what), (Role::Inbox, "all folders but INBOX"));
     }
     let form = "grant_type=client_credentials&client_id=app&scope=a%2Fb&client_secret=canary%2D1";
     assert!(asked.await.unwrap().ends_with(form));
@@ -334,6 +335,10 @@ fn answers_are_bounded() {
     let mut endless = BytesMut::from(vec![b'x'; (1 << 20) + 1].as_slice());
     assert!(Framer::default().next(&mut endless).is_err());
     assert_eq!(answers(format!("* {}\r\n", "(".repeat(500_000)).as_bytes(), 1000).len(), 1);
+    let wordy = format!("* 1 FETCH (UID 1 FLAGS ({{1048576}}\r\n{}))\r\n", "x".repeat(1 << 20));
+    let wordy = answers(wordy.as_bytes(), usize::MAX).remove(0);
+    let mut listed = Listed::new(Examined::default(), None);
+    assert_eq!((0..200).position(|_| listed.take(&wordy).is_err()), Some(127));
 }
 
 const WORDS: &[&str] = &[

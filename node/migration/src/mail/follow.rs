@@ -9,6 +9,7 @@ use super::{Mail, Missing, There, flags};
 use crate::{
     here::{Fault, refusal},
     ledger::{Brought, Hash, Note, short},
+    run::FEW,
 };
 
 /// Messages in one change.
@@ -126,6 +127,22 @@ impl Mail<'_> {
         Ok(())
     }
 
+    /// A folder that has lost all may be one that the server cannot reach for now, and after the last run none would bring it back.
+    fn spare_emptied(&self, gone: &mut Vec<Missing>) {
+        let mut emptied = BTreeMap::<Hash, usize>::new();
+        gone.iter().for_each(|missing| *emptied.entry(missing.shelf).or_default() += 1);
+        emptied.retain(|shelf, count| {
+            let had = self.ledger.shelves.get(shelf).map(|it| it.messages.len());
+            *count > FEW && had == Some(*count) && !self.bins.contains(shelf)
+        });
+        for (shelf, count) in &emptied {
+            let folder = self.linked(*shelf).map_or("", |ours| &ours.name);
+            let why = "they are gone there, but stay here: a last run empties no folder";
+            self.visit.run.tally.remark(folder, &format!("all {count} messages"), why);
+        }
+        gone.retain(|missing| !emptied.contains_key(&missing.shelf));
+    }
+
     /// What has not turned up anywhere was deleted there.
     pub(super) async fn remove_missing(&mut self) -> Result<(), Fault> {
         let (visit, run) = (self.visit, self.visit.run);
@@ -138,6 +155,9 @@ impl Mail<'_> {
         let count = gone.iter().filter(|missing| !self.bins.contains(&missing.shelf)).count();
         if visit.is_too_much(count, of, "messages") {
             return Ok(());
+        }
+        if run.is_last {
+            self.spare_emptied(&mut gone);
         }
         gone.sort_unstable_by_key(|missing| missing.brought.place);
         let folders = gone.chunk_by(|a, b| a.brought.place.0 == b.brought.place.0);

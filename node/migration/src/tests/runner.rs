@@ -39,6 +39,7 @@ impl Imap {
                     self.sign_ons.fetch_add(1, SeqCst);
                     (String::new(), if password.contains(PASSWORD) { "OK" } else { "NO" })
                 }
+                ["LIST", ..] => ("* LIST () NIL INBOX\r\n".into(), "OK"),
                 ["EXAMINE", _] => (format!("* {count} EXISTS\r\n"), "OK"),
                 ["UID", _, "1:*", ..] => {
                     ((1..=count).map(|n| format!("* {n} FETCH (UID {n})\r\n")).collect(), "OK")
@@ -224,6 +225,13 @@ async fn a_password_does_not_go_along_to_another_server() {
     let id = Some(save(None, "127.0.0.1", Some(PASSWORD)).await.unwrap().id);
     assert_eq!(save(id, "127.0.0.1", None).await.unwrap().has_passwords, [true]);
     assert_eq!(save(id, "localhost", None).await.unwrap().has_passwords, [false]);
+    save(id, "localhost", Some(PASSWORD)).await.unwrap();
+    let mut by_token = origin("localhost", 993);
+    if let Origin::Imap { sign_on, .. } = &mut by_token {
+        *sign_on = SignOn::Microsoft { tenant: "tenant".into(), client: "client".into() };
+    }
+    let plan = site.all.save(actor(), id, Settings::new("Old", vec![by_token]), &[]).await;
+    assert_eq!(plan.unwrap().has_passwords, [false]);
     assert!(matches!(save(id, "a b", None).await, Err(Error::Invalid("origins", _))));
     assert!(matches!(
         save(id, "localhost", Some("a\r\nb")).await,

@@ -1,6 +1,6 @@
 //! Where a move takes things from, as the command line says it.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use clap::{ArgGroup, Args};
 use serde_json::{Value, json};
 
@@ -71,6 +71,9 @@ impl Origins {
 
     /// Origins and their passwords, as the API takes them. Asks for the passwords.
     pub(super) fn read(&self) -> Result<(Vec<Value>, Vec<Option<String>>)> {
+        if self.fingerprint.is_some() && self.imap.is_none() && self.dav.is_empty() {
+            bail!("--fingerprint needs its server: give --imap or --dav and their options too");
+        }
         let mut all = Vec::new();
         if let Some(server) = &self.imap {
             let ((host, port), sign_on) = (host_and_port(server)?, self.sign_on()?);

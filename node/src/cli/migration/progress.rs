@@ -57,11 +57,26 @@ pub(super) fn print(session: &Session, all: &Value) -> Result<()> {
     if sum(items(all), "/problems") > 0 {
         say!("`posthouse migration report MOVE USER` says what did not come, and why.");
     }
+    let lacks = |one: &Value| one["stage"] == "switched" && one["progress"]["problems"] != 0;
+    if items(all).iter().any(lacks) {
+        say!("For who is switched, only `posthouse migration run` tries that again.");
+    }
     if items(all).iter().any(|one| one["progress"]["seconds"].is_u64()) {
         let minutes = sum(items(all), "/seconds").div_ceil(60);
         say!("One after the other, fetching what is new would take about {minutes} min.");
     }
     Ok(())
+}
+
+/// What is to be said when a move ends before the last run of some people.
+pub(super) async fn left_behind(session: &Session, path: &str) -> Result<String> {
+    let all = session.get(&format!("{path}/people")).await?;
+    Ok(match items(&all).iter().filter(|one| one["stage"] != "switched").count() {
+        0 => String::new(),
+        count => format!(
+            " {count} of its people have not had their last run: a new move brings what they have got there meanwhile."
+        ),
+    })
 }
 
 pub(super) fn report(session: &Session, report: &Value) -> Result<()> {
@@ -72,7 +87,8 @@ pub(super) fn report(session: &Session, report: &Value) -> Result<()> {
     for remark in report["remarks"].as_array().into_iter().flatten() {
         let kind = if remark["is_missing"] == true { "Missing" } else { "Note" };
         let [folder, what, why] = ["folder", "what", "why"].map(|key| harmless(&remark[key]));
-        say!("{kind}: {folder}: {what}: {why}");
+        let folder = if folder.is_empty() { folder } else { format!("{folder}: ") };
+        say!("{kind}: {folder}{what}: {why}");
     }
     if let Some(more) = report["more"].as_u64().filter(|more| *more > 0) {
         say!("And {more} more.");

@@ -33,7 +33,8 @@ export function stageText(one: Mover): string {
 }
 
 export function RunState({ one }: { one: Mover }) {
-  const { activity = "none", job = "survey", done, new: fresh } = one.progress;
+  const { activity = "none", job = "survey", done, new: fresh, problems } = one.progress;
+  if (activity === "done" && job === "copy" && problems) return "Copied, but not all";
   if (activity !== "working") return { none: "—", waiting: "Waiting", done: DONE[job], failed: "Failed", stopped: "Stopped" }[activity];
   return (
     <Stack gap={2}>
