@@ -70,10 +70,18 @@ pub struct Held(pub Vec<Hold>);
 impl Held {
     /// Those on the mailbox of an account, also of one that was removed. From memory: ask anew before each portion that is erased.
     pub fn of(directory: &Directory, account: AccountId) -> Self {
-        let all = holds(directory).into_iter().map(|(_, hold)| hold);
-        Self(
-            all.filter(|hold| hold.is_for_everybody() || hold.account == Some(account.0)).collect(),
-        )
+        // a hold names one account, but several kept mailboxes may have had its address
+        let kept = directory.kept_mailbox(account);
+        let had = |address: &String| {
+            kept.as_ref()
+                .is_some_and(|kept| kept.addresses.contains(address) || kept.guess == *address)
+        };
+        let is_on_it = |hold: &Hold| {
+            hold.is_for_everybody()
+                || hold.account == Some(account.0)
+                || hold.address.as_ref().is_some_and(had)
+        };
+        Self(holds(directory).into_iter().map(|(_, hold)| hold).filter(is_on_it).collect())
     }
 
     /// Whether there is any: then the mailbox must not be erased.

@@ -10,3 +10,10 @@ pub mod kept;
 mod tests;
 
 pub use error::Error;
+use posthouse_directory::{ChangeError, Directory};
+
+/// Returns when this node knows all that was decided before, holds above all. Whoever is about to erase for good waits for that.
+pub async fn catch_up(directory: &Directory) -> Result<(), Error> {
+    let barrier = directory.group().read_barrier().await;
+    Ok(barrier.map_err(|error| ChangeError::Unavailable(error.to_string()))?)
+}

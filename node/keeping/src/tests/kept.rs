@@ -68,6 +68,29 @@ async fn a_kept_mailbox_is_read_and_is_erased_only_without_a_hold() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_hold_covers_every_kept_mailbox_that_had_its_address() {
+    let world = World::new().await;
+    let (first, ben) = (world.user("anna").await, world.user("ben").await);
+    world.remove(&first).await;
+    world.remove(&ben).await;
+    // this one was removed by an older program
+    let found = world.user("anna").await;
+    world.append(&found, "Sent", 1, &["From: Anna@example.test\r\n\r\n"]).await;
+    world.change(Change::RemoveAccount(found.id)).await;
+    kept::find(&world.directory, &world.stores).await.unwrap();
+    let (account, address) =
+        (Some(world.user("anna").await.id.0), Some("anna@example.test".into()));
+    world.change(Hold::set(fresh_id(), Some(&Hold { account, address, ..Hold::default() }))).await;
+
+    crate::catch_up(&world.directory).await.unwrap();
+    let erase = |id| kept::erase(&world.directory, &world.stores, actor(), id);
+    for user in [&first, &found] {
+        assert!(matches!(erase(user.id).await, Err(Error::Held(_))));
+    }
+    erase(ben.id).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn mailboxes_that_older_programs_left_are_found_once_and_no_others() {
     let world = World::new().await;
     let [anna, ben, empty, erased] =
