@@ -135,10 +135,15 @@ impl Step<'_> {
         if keep.held || !load.is_above(mailbox, 1) {
             return Ok(());
         }
-        let mut sacks = FolderRow::all(self.db, mailbox)?;
-        sacks.retain(|row| row.is_sack() && row.folder.id != newest);
-        sacks.sort_by_key(|row| (row.folder.highest_modseq, row.folder.id));
-        for sack in sacks {
+        let mut sacks = Vec::new();
+        for row in FolderRow::all(self.db, mailbox)? {
+            if row.is_sack() && row.folder.id != newest {
+                // not by its modseq alone: that also rises when something is taken out
+                sacks.push((Stamp::last(self.db, row.folder.id)?.map(|last| last.at), row));
+            }
+        }
+        sacks.sort_by_key(|(at, row)| (*at, row.folder.highest_modseq, row.folder.id));
+        for (_, sack) in sacks {
             self.discard_folder(mailbox, &sack)?;
             load.sacks = load.sacks.saturating_sub(1);
             load.items = load.items.saturating_sub(sack.folder.exists.into());

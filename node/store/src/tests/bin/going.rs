@@ -87,6 +87,28 @@ fn adding_and_deleting_for_ever_fills_no_disk_with_a_hold_or_without() {
 }
 
 #[test]
+fn a_full_bin_loses_the_oldest_also_if_something_of_it_has_come_back() {
+    let mut bench = Bench::new();
+    let quota = Quota { bytes: Some(1000), items: None };
+    bench.done(Request::CreateMailbox { mailbox: ADA, quota });
+    let (old, young) = ("o".repeat(60), "y".repeat(60));
+    let uids = bench.fill("a", &[letter(&old), letter("back")]);
+    let request = bench.removal("a", &uids);
+    bench.act(request);
+    bench.now.0 += DAY;
+    bench.delete("b", &young);
+    let back = bench.found(ADA, &from("a"), "back", 10)[0].id;
+    assert_eq!(bench.recover(Pick { items: Some(vec![back]), ..Pick::default() }, None).items, 1);
+    bench.now.0 += DAY;
+    let after_one_more = |number| {
+        bench.delete("INBOX", &format!("n{number}"));
+        let bin = bench.bin();
+        [&old, &young].map(|subject| subjects(&bin).contains(&subject.as_str()))
+    };
+    assert_eq!((0..40).map(after_one_more).find(|there| *there != [true; 2]), Some([false, true]));
+}
+
+#[test]
 fn age_counts_from_when_an_item_or_its_folder_came() {
     let mut bench = Bench::with_ada();
     let note = Request::ChangeBin { mailbox: ADA, change: BinChange::NoteEntries(Vec::new()) };
