@@ -88,7 +88,6 @@ impl Stores {
         });
         serve::start(&inner, &*network);
         feed::start(&inner);
-        bin::start(&inner);
         Self { inner, patience: PATIENCE, intake: Intake::Own, is_traced: true }
     }
 

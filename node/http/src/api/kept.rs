@@ -191,6 +191,8 @@ pub(crate) async fn give_kept(
     At(id): At<Uuid>,
     Input(input): Input<KeptHeir>,
 ) -> Result<Json<SuccessorView>, Problem> {
+    // on a node that is behind it may still look kept when a user has it again, who would be removed
+    posthouse_keeping::catch_up(&context.directory).await?;
     let (name, id) = (find_to_open(&context, &caller, id)?, AccountId(id));
     kept::check_not_held(&context.directory, id, &name)?;
     let heir = accounts::find(&context, &caller, "user", input.mail_to)
@@ -213,6 +215,8 @@ pub(crate) async fn revive_kept(
     At(id): At<Uuid>,
     Input(input): Input<UserInput>,
 ) -> Result<(StatusCode, Json<UserView>), Problem> {
+    // nobody who has got it meanwhile is overwritten
+    posthouse_keeping::catch_up(&context.directory).await?;
     let (name, id) = (find_to_open(&context, &caller, id)?, AccountId(id));
     kept::check_not_given(&context.directory, id, &name)?;
     let changes = kept::revival(&context.directory, id, &name);

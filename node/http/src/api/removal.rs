@@ -294,6 +294,8 @@ async fn remove(
     if !with_mailbox {
         return keep(context, caller, account).await;
     }
+    posthouse_keeping::catch_up(&context.directory).await?;
+    kept::check_not_held(&context.directory, account.id, &shown(context, account))?;
     let mailbox = MailboxId(account.id.0);
     let store = context.stores.store_of(mailbox);
     accounts::remove(context, caller, account).await?;

@@ -171,6 +171,7 @@ impl Cluster {
         let runner = Runner::new(migrations, node, self.node.copy_rate().clone());
         spawn("cluster-migrations", Box::pin(runner.unpacking_in(self.layout.unpacked()).run()));
         spawn("cluster-keeping", Box::pin(keeping::run(self.clone())));
+        spawn("cluster-bins", Box::pin(keeping::tend_bins(self.clone())));
         spawn("cluster-recovery", Box::pin(recovery::run(self.clone())));
     }
 

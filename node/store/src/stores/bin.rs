@@ -1,46 +1,18 @@
 //! Bins and trails as callers see them, and the leaders' care for them.
 
-use std::{
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::time::Duration;
 
 use posthouse_cluster::Timestamp;
 
-use super::{Inner, PATIENCE, Stores};
+use super::Stores;
 use crate::{
     Actor, BinAnswer, BinChange, BinError, BinFolder, BinId, BinPage, BinQuestion, Entered,
     FolderId, Keep, MailboxId, Pick, Request, Response, Store, StoreError, Taken, Trace, TrailPage,
     TrailQuestion,
 };
 
-/// From the start to the first look at the bins: the directory has caught up by then, and knows of all holds.
-const FIRST_LOOK: Duration = Duration::from_secs(300);
-/// Between two looks.
-const LOOK: Duration = Duration::from_secs(3600);
 /// Mailboxes that are looked at in one go.
 const MAILBOXES: i64 = 200;
-
-/// Starts the background task; it ends with the last handle.
-pub(super) fn start(inner: &Arc<Inner>) {
-    inner.env.spawner.spawn("stores-bins", Box::pin(run(Arc::downgrade(inner))));
-}
-
-async fn run(stores: Weak<Inner>) {
-    let mut pause = FIRST_LOOK;
-    loop {
-        let Some(sleep) = stores.upgrade().map(|inner| inner.env.clock.sleep(pause)) else {
-            return;
-        };
-        sleep.await;
-        let Some(inner) = stores.upgrade() else { return };
-        let now = inner.env.clock.now();
-        Stores { inner, intake: Default::default(), patience: PATIENCE, is_traced: true }
-            .tend_bins(now)
-            .await;
-        pause = LOOK;
-    }
-}
 
 fn unexpected() -> BinError {
     StoreError::Damaged("an answer of another kind".into()).into()
@@ -153,8 +125,8 @@ impl Stores {
         }
     }
 
-    /// In the stores that this node leads: erases what has had its time by `now`, and notes which items have come. Done every hour
-    /// without anybody asking.
+    /// In the stores that this node leads: erases what has had its time by `now`, and notes which items have come. The caller makes
+    /// sure of the time, and that this node knows of all holds.
     pub async fn tend_bins(&self, now: Timestamp) {
         for store in self.local() {
             if let Err(error) = self.tend(&store, now).await {
