@@ -222,6 +222,13 @@ impl Restores {
     }
 }
 
+/// The points of a plan that a preview or a restore is reading.
+pub(crate) fn points_in_use(directory: &Directory, plan: Uuid) -> Vec<u64> {
+    let jobs = Jobs(directory);
+    let open = jobs.all().into_iter().filter(|job| job.order.plan == plan && jobs.is_open(job.id));
+    open.map(|job| job.order.point).collect()
+}
+
 /// What is wrong with an order whatever the point has.
 fn check(order: &Order) -> Result<()> {
     let need = |holds: bool, field, text: &str| holds.then_some(()).ok_or(invalid(field, text));

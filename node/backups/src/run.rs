@@ -17,8 +17,9 @@ use bytes::Bytes;
 use jiff::tz::TimeZone;
 use parking_lot::Mutex;
 use tokio::io::AsyncReadExt;
+use uuid::Uuid;
 
-use self::{known::Known, packer::Packer};
+use self::{known::Known, packer::Packer, prune::Census};
 use crate::{
     Address, BackupError, Holder, Parts, Point, PointInfo, Progress, Repository, Result, Retention,
     RunReport, SavedMailbox,
@@ -37,6 +38,7 @@ const PART: u64 = 64 << 10;
 /// What a run is to do.
 pub(crate) struct Order<'a> {
     pub(crate) parts: &'a Parts,
+    pub(crate) plan: Uuid,
     pub(crate) start: Start,
     /// The key as it is to lie at the target.
     pub(crate) wrapped: &'a Wrapped,
@@ -62,6 +64,8 @@ struct Run<'a> {
     hurt: BTreeSet<PackId>,
     report: &'a mut RunReport,
     has_thinned: bool,
+    /// A point that should be there could not be read.
+    misses_points: bool,
 }
 
 /// Makes a restore point. `report` says how far it came, also after an error. Returns whether packs were thinned out.
@@ -88,7 +92,16 @@ pub(crate) async fn run(
     tokio::fs::create_dir_all(order.folder).await?;
     let packer = Packer::new(repository.clone(), Known::open(order.folder).await?, order.pack);
     let hurt = BTreeSet::new();
-    let mut run = Run { order, repository, turn, packer, hurt, report, has_thinned: false };
+    let mut run = Run {
+        order,
+        repository,
+        turn,
+        packer,
+        hurt,
+        report,
+        has_thinned: false,
+        misses_points: false,
+    };
     let made = run.make_point(cluster).await;
     if made.is_ok() {
         let tidied = run.finish().await;
@@ -100,7 +113,8 @@ pub(crate) async fn run(
 
 /// Removes points whose time is over, and packs that only they had; not what a run that was cut off has brought.
 async fn make_room(repository: &Repository, order: &Order<'_>) -> Result<u64> {
-    let (heads, removed, theirs) = prune::expire(repository, order).await?;
+    let heads = Census::take(repository, order, order.last_point).await?.heads;
+    let (heads, removed, theirs) = prune::expire(repository, order, heads).await?;
     let theirs = &theirs - &prune::needed(&heads);
     for pack in theirs {
         for file in repository.files_of(pack, true).await? {
@@ -132,14 +146,9 @@ impl Run<'_> {
 
     async fn make_point(&mut self, cluster: u128) -> Result<()> {
         self.mend_points().await?;
-        let heads = self.repository.heads().await?;
-        let before = match heads.last() {
-            Some(head) => Some(self.repository.point(head.info.id).await?),
-            None => None,
-        };
-        if let Some(before) = &before {
-            self.miss_points(before).await?;
-        }
+        let Census { heads, newest: before, missing } =
+            Census::take(self.repository, self.order, self.order.last_point).await?;
+        self.miss_points(&missing).await?;
         let by_last = heads.last().map(|head| head.packs.clone()).unwrap_or_default();
         let inventory = self.survey(&prune::needed(&heads), &by_last).await?;
         self.step("saving");
@@ -160,8 +169,11 @@ impl Run<'_> {
             bytes: mailboxes.iter().map(|one| one.bytes).sum(),
             complete: self.report.missed.is_empty(),
         };
-        let earlier =
-            heads.iter().map(|one| (one.info.id, one.info.at, one.info.complete)).collect();
+        let all = heads.iter().map(|one| &one.info).chain([&info]);
+        let mut earlier: Vec<_> = all.map(|one| (one.id, one.at, one.complete)).collect();
+        // those that go now are not missed if more are to be kept later
+        let kept = self.order.retention.kept(&earlier, self.order.zone);
+        earlier.retain(|one| one.0 != info.id && kept.contains(&one.0));
         let start = self.order.start.clone();
         let point = Point { info: info.clone(), mailboxes, cluster, start, directory, earlier };
         self.check(&point, &inventory).await?;

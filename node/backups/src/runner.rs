@@ -12,6 +12,7 @@ use crate::{
     plans::{Plan, State},
     rehearsal::{self, Rehearsal},
     run::{self, Order},
+    views::note,
 };
 
 /// Pause between looks at what is due, and at whether a job is still wanted. Both are answered from memory.
@@ -157,12 +158,13 @@ impl Runner {
         let (start, began) = (self.start.clone(), report.began);
         let order = Order {
             parts: &self.parts,
+            plan: plan.id,
             start: blocking(move || Ok(start(began))).await?,
             wrapped: &plan.wrapped,
             folder: &self.folder.join(plan.id.to_string()),
             retention: plan.retention,
             zone: &self.plans.zone,
-            last_point: state.last_point.filter(|last| last.1 == plan.placed).map(|last| last.0),
+            last_point: state.last_point_of(plan),
             may_thin: state.may_thin(began),
             pack: self.sizes.0,
             progress,
@@ -176,6 +178,13 @@ impl Runner {
         let mut report = RehearsalReport { began: progress.lock().began, ..Default::default() };
         let done = self.try_newest(plan, progress, &mut report).await;
         report.ended = self.parts.env.clock.now();
+        // an older one has been tried in its stead
+        let tried = report.point.as_ref().map(|point| point.id);
+        if let Some(last) = state.last_point_of(plan)
+            && tried.is_some_and(|tried| tried < last)
+        {
+            note(&mut report.damaged, &format!("points/{last}-*"));
+        }
         report.error = done.err().map(|error| error.to_string().chars().take(1000).collect());
         report.passed =
             report.error.is_none() && report.damaged.is_empty() && report.differences.is_empty();

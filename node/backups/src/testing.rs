@@ -200,6 +200,8 @@ pub(crate) struct Shelf {
     /// Bytes that it holds at most.
     pub(crate) room: Option<usize>,
     pub(crate) hook: Option<Hook>,
+    /// Listings leave out the paths that begin so.
+    pub(crate) unlisted: Option<String>,
     /// Bytes that were read and written, by the first name of the path.
     pub(crate) read: BTreeMap<String, usize>,
     pub(crate) written: BTreeMap<String, usize>,
@@ -249,7 +251,8 @@ impl Place for Faulty {
         let (shelf, prefix) = (self.0.lock(), format!("{folder}/"));
         shelf.is_there()?;
         let entry = |(path, content): (&String, &Bytes)| {
-            let rest = path.strip_prefix(&prefix)?;
+            let is_listed = shelf.unlisted.as_ref().is_none_or(|some| !path.starts_with(some));
+            let rest = path.strip_prefix(&prefix).filter(|_| is_listed)?;
             let (kind, size) = match rest.contains('/') {
                 true => (posthouse_places::Kind::Folder, 0),
                 false => (posthouse_places::Kind::File, content.len() as u64),

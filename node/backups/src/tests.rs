@@ -2,6 +2,7 @@
 
 mod faults;
 mod points;
+mod pruning;
 mod stores;
 mod times;
 

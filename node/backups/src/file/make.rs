@@ -53,7 +53,8 @@ pub async fn make(
     writer.finish().await.map(|()| contents)
 }
 
-/// Makes such a file of a restore point. Returns what is missing or damaged there, and so is not in the file.
+/// Makes such a file of a restore point. Returns what is missing or damaged there; then the file has no end, so that nobody takes it
+/// for whole.
 pub async fn make_of_point(
     repository: &Repository,
     point: u64,
@@ -63,9 +64,13 @@ pub async fn make_of_point(
     let mut records = Unfolding::whole(repository.clone(), repository.point(point).await?);
     let mut writer = Writer::begin(passphrase, out).await?;
     while let Some(record) = records.next().await? {
+        let lost = records.lost();
+        if !lost.is_empty() {
+            return Ok(lost);
+        }
         writer.put(&record).await?;
     }
-    writer.finish().await.map(|()| records.lost())
+    writer.finish().await.map(|()| Vec::new())
 }
 
 /// A copy of the directory. It has that path only while it is made.

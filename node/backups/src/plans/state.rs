@@ -52,6 +52,11 @@ impl State {
         now.0.abs_diff(self.thinned.0) >= THINNING
     }
 
+    /// The newest point that was written to the place that the plan has now.
+    pub(crate) fn last_point_of(&self, plan: &Plan) -> Option<u64> {
+        self.last_point.filter(|last| last.1 == plan.placed).map(|last| last.0)
+    }
+
     /// The last run, unless it was good.
     fn failure(&self) -> Option<&RunReport> {
         self.last.as_ref().filter(|last| !last.point.as_ref().is_some_and(|point| point.complete))

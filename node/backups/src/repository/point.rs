@@ -57,7 +57,7 @@ pub struct Point {
     pub(crate) start: Start,
     /// The file of the directory, in parts.
     pub(crate) directory: Vec<Address>,
-    /// The points that were there before it: one that goes before its time is missed.
+    /// The points before it that were to stay: one that goes before its time is missed.
     pub(crate) earlier: Vec<(u64, Timestamp, bool)>,
 }
 

@@ -59,6 +59,9 @@ impl Repository {
                 Err(error) => failure = error,
             }
         }
+        if !matches!(failure, BackupError::Place(_)) {
+            self.forget_point(id);
+        }
         Err(failure)
     }
 

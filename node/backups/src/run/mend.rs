@@ -7,7 +7,7 @@ use posthouse_store::BodyHash;
 
 use super::Run;
 use crate::{
-    Point, Result,
+    Result,
     repository::{
         pack::{PackFile, PackId},
         packs::{AT_ONCE, Inventory},
@@ -19,7 +19,7 @@ use crate::{
 const WHOLE: usize = 2;
 
 impl Run<'_> {
-    /// Gives every point its two copies again, and names the points that should be there and are not.
+    /// Gives every point its two copies again.
     pub(super) async fn mend_points(&mut self) -> Result<()> {
         let files = self.repository.point_files().await?;
         let newest = files.last_key_value().map(|(id, _)| *id);
@@ -31,20 +31,18 @@ impl Run<'_> {
                 }
             }
         }
-        if let Some(id) = self.order.last_point.filter(|id| Some(*id) > newest) {
-            note(&mut self.report.damaged, &format!("points/{id}-*"));
-        }
         Ok(())
     }
 
-    /// Names the points that were there with the one before, have gone, and would still be kept.
-    pub(super) async fn miss_points(&mut self, before: &Point) -> Result<()> {
-        let (files, info) = (self.repository.point_files().await?, &before.info);
-        let all = [before.earlier.as_slice(), &[(info.id, info.at, info.complete)]].concat();
-        for id in self.order.retention.kept(&all, self.order.zone) {
-            if !files.contains_key(&id) {
-                note(&mut self.report.damaged, &format!("points/{id}-*"));
-            }
+    /// Names the points that should be there and are not. What has hit them may have hit packs too, and a listing does not show one
+    /// that was overwritten: all tables are read anew.
+    pub(super) async fn miss_points(&mut self, missing: &[u64]) -> Result<()> {
+        for id in missing {
+            note(&mut self.report.damaged, &format!("points/{id}-*"));
+        }
+        self.misses_points = !missing.is_empty();
+        if self.misses_points {
+            self.packer.known.only(Vec::new()).await?;
         }
         Ok(())
     }

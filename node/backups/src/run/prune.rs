@@ -1,10 +1,15 @@
 //! Making room: points whose time is over go first, then what only they relied on. So a cut anywhere leaves too much, never too little.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::{
+    collections::{BTreeSet, HashMap, HashSet},
+    sync::Arc,
+};
+
+use posthouse_places::Fault;
 
 use super::{Order, Run};
 use crate::{
-    Address, BackupError, Repository, Result, SavedItem,
+    Address, BackupError, Point, Repository, Result, SavedItem,
     repository::{Head, pack::PackId, point::MailboxList},
 };
 
@@ -18,15 +23,62 @@ pub(super) fn needed(heads: &[Head]) -> BTreeSet<PackId> {
     heads.iter().flat_map(|head| head.packs.iter().copied()).collect()
 }
 
-/// Removes the points whose time is over. Returns those that stay, how many went, and what those relied on.
+/// The points that a place has, held against those that it should have.
+pub(super) struct Census {
+    /// Those that can be read, the oldest first.
+    pub(super) heads: Vec<Head>,
+    pub(super) newest: Option<Arc<Point>>,
+    /// Those that would still be kept, and are gone or damaged.
+    pub(super) missing: Vec<u64>,
+}
+
+impl Census {
+    /// `last`: the newest point that is known to have been written. Fails if the listing lacks a point that is there: its packs would
+    /// be taken for unneeded.
+    pub(super) async fn take(
+        repository: &Repository,
+        order: &Order<'_>,
+        last: Option<u64>,
+    ) -> Result<Self> {
+        let (mut heads, mut newest) = (repository.heads().await?, None);
+        // heads are remembered, so their files may have been damaged since
+        while newest.is_none()
+            && let Some(id) = heads.last().map(|head| head.info.id)
+        {
+            match repository.point(id).await {
+                Ok(point) => newest = Some(point),
+                Err(BackupError::Lost(_) | BackupError::NoSuch(_)) => drop(heads.pop()),
+                Err(error) => return Err(error),
+            }
+        }
+        let mut expected = BTreeSet::new();
+        if let Some(Point { info, earlier, .. }) = newest.as_deref() {
+            let all = [earlier.as_slice(), &[(info.id, info.at, info.complete)]].concat();
+            expected = order.retention.kept(&all, order.zone);
+        }
+        expected.extend(last.filter(|last| Some(last) > expected.last()));
+        expected.retain(|id| heads.iter().all(|head| head.info.id != *id));
+        for id in &expected {
+            if repository.check_point(*id, false).await?.len() < 2 {
+                let text = format!("the place has points/{id}-*, but does not list it");
+                return Err(Fault::Failed.of(text).into());
+            }
+        }
+        Ok(Self { heads, newest, missing: expected.into_iter().collect() })
+    }
+}
+
+/// Removes the points whose time is over, but none that is being restored. Returns those that stay, how many went, and what those
+/// relied on.
 pub(super) async fn expire(
     repository: &Repository,
     order: &Order<'_>,
+    heads: Vec<Head>,
 ) -> Result<(Vec<Head>, u64, BTreeSet<PackId>)> {
-    let heads = repository.heads().await?;
     let all: Vec<_> =
         heads.iter().map(|one| (one.info.id, one.info.at, one.info.complete)).collect();
-    let kept = order.retention.kept(&all, order.zone);
+    let mut kept = order.retention.kept(&all, order.zone);
+    kept.extend(crate::restore::points_in_use(&order.parts.directory, order.plan));
     let (stay, go): (Vec<_>, Vec<_>) =
         heads.into_iter().partition(|one| kept.contains(&one.info.id));
     for head in &go {
@@ -102,11 +154,23 @@ impl Run<'_> {
     /// After a point was written: removes what is over, and what runs that were cut off have left.
     pub(super) async fn prune(&mut self) -> Result<()> {
         self.repository.check_turn(self.turn).await?;
-        let (heads, removed, _) = expire(self.repository, self.order).await?;
+        let written = self.report.point.as_ref().map(|point| point.id);
+        let Census { heads, missing, .. } =
+            Census::take(self.repository, self.order, written).await?;
+        if let Some(id) = missing.first() {
+            let text = format!("points/{id}-* has gone while the backup was made");
+            return Err(BackupError::Unavailable(text));
+        }
+        let (heads, removed, _) = expire(self.repository, self.order, heads).await?;
         self.report.removed += removed;
         let (needed, inventory) = (needed(&heads), self.repository.inventory().await?);
         let lacks = |head: &&Head| head.packs.iter().any(|pack| inventory.of(*pack).is_empty());
         self.report.lacking = heads.iter().filter(lacks).map(|head| head.info.id).collect();
+        // it may come back, or be put back: what only it needs stays until the next run
+        if self.misses_points {
+            self.report.stored = inventory.files().map(|file| file.size).sum();
+            return self.repository.clear_up(self.turn).await;
+        }
         // one of which both copies are damaged goes with the points before it
         let oldest = heads.first().map(|head| head.info.id);
         for id in self.repository.point_files().await?.into_keys().filter(|id| Some(*id) < oldest) {

@@ -3,9 +3,12 @@
 use posthouse_places::Fault;
 
 use super::*;
-use crate::{PlanInput, Retention, file::Restore};
+use crate::{
+    BackupError, PlanInput, Retention,
+    file::{Restore, make_of_point},
+};
 
-async fn keep_days(world: &World, days: u32) {
+pub(super) async fn keep_days(world: &World, days: u32) {
     let input = PlanInput { retention: Retention { days, weeks: 0, months: 0 }, ..input() };
     world.plans.save(actor(), Some(world.plan), input).await.unwrap();
 }
@@ -162,6 +165,13 @@ async fn the_rehearsal_finds_a_flipped_bit_in_any_file_and_the_next_run_mends_it
             restore.directory(|_| Ok(())).await.unwrap();
             assert_eq!(restore.mailboxes(None, &|_| {}).await.unwrap().messages, 2);
             assert_eq!(restore.lost(), ["ben@example.test: 1 lost of INBOX"]);
+            let (out, mut pieces) = tokio::sync::mpsc::channel(64);
+            let made = make_of_point(&world.repository().afresh(), first, PASSPHRASE, out).await;
+            assert_eq!(made, Ok(restore.lost()));
+            let file: Vec<u8> =
+                std::iter::from_fn(|| pieces.try_recv().ok()).flat_map(Result::unwrap).collect();
+            let opened = Restore::open(&file[..], PASSPHRASE).await;
+            assert_eq!(opened.err(), Some(BackupError::CutOff), "its file passes for no whole one");
         }
         let bad = world.rehearse().await;
         assert!(
