@@ -214,11 +214,14 @@ impl Restores {
         let brought = deeds.clone().count();
         let view = |(deed, saved)| ChangeView { deed, item: browse::ItemView::of(saved) };
         let mut items: Vec<_> = deeds.skip(offset).take(limit).map(view).collect();
-        let extra = both.extra().skip(offset.saturating_sub(brought));
+        let (preview, extra) = (self.jobs().get(id, Part::Preview), both.extra().count());
+        let goes = preview.is_none_or(|preview: Report| preview.lets_go((mailbox, path), extra));
+        let going = if goes { extra } else { 0 };
+        let extra = both.extra().take(going).skip(offset.saturating_sub(brought));
         for here in extra.take(limit - items.len()).collect::<Vec<_>>() {
             items.push(ChangeView { deed: Deed::Remove, item: live.describe(here).await? });
         }
-        Ok(ChangeList { items, total: brought + both.extra().count() })
+        Ok(ChangeList { items, total: brought + going })
     }
 }
 

@@ -32,6 +32,17 @@ fn is_mounted(path: &Path) -> bool {
     matches!((device(path), device(&path.join(".."))), (Ok(own), Ok(above)) if own != above)
 }
 
+/// The real path of a place that is there.
+fn present(root: &Path, mount: Option<&Path>) -> Result<PathBuf> {
+    if let Some(mount) = mount.filter(|mount| !is_mounted(mount)) {
+        return Err(Fault::Away.of(format!("nothing is mounted at {}", mount.display())));
+    }
+    root.canonicalize().map_err(|error| match error.kind() {
+        io::ErrorKind::PermissionDenied => Error::io("the folder", &error),
+        _ => Fault::Away.of(format!("the folder is not there: {error}")),
+    })
+}
+
 /// Where the file system of a folder is mounted, unless that is `/`.
 pub(crate) async fn mount_of(path: &str) -> Result<Option<String>> {
     let folder = Folder::new(path, None);
@@ -87,16 +98,12 @@ impl Folder {
         let turn = self.threads.clone().acquire_owned().await;
         let done = tokio::task::spawn_blocking(move || {
             let _turn = turn;
-            if let Some(mount) = mount.filter(|mount| !is_mounted(mount)) {
-                return Err(Fault::Away.of(format!("nothing is mounted at {}", mount.display())));
-            }
-            let root = root.canonicalize().map_err(|error| match error.kind() {
-                io::ErrorKind::PermissionDenied => Error::io("the folder", &error),
-                _ => Fault::Away.of(format!("the folder is not there: {error}")),
-            })?;
+            let real = present(&root, mount.as_deref())?;
             let below = PathBuf::from(OsString::from_vec(names::bytes(&path)));
             let subject = if path.is_empty() { "the folder".into() } else { names::shown(&path) };
-            work(&root, &below).map_err(|error| Error::io(&subject, &error))
+            let done = work(&real, &below).map_err(|error| Error::io(&subject, &error));
+            // what was seen or written after the disk has gone says nothing about the place
+            present(&root, mount.as_deref()).and(done)
         });
         done.await.map_err(|error| Fault::Failed.of(error.to_string()))?
     }
@@ -111,6 +118,7 @@ impl Place for Folder {
                 let entry = entry?;
                 let found = match entry.metadata() {
                     Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                    Err(error) if Error::io("", &error).fault == Fault::Away => return Err(error),
                     found => found.ok(),
                 };
                 let (kind, size) = match &found {
@@ -170,5 +178,20 @@ impl Place for Folder {
             fs::remove_file(inside(root, folder)?.join(name))
         })
         .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_folder_that_goes_during_a_call_is_away() {
+        let root = std::env::temp_dir().join(names::temporary());
+        fs::create_dir(&root).unwrap();
+        let folder = Folder::new(root.to_str().unwrap(), None);
+        assert_eq!(folder.list("points").await.unwrap_err().fault, Fault::NotFound);
+        let goes = |root: &Path, path: &Path| fs::remove_dir(root).and(inside(root, path));
+        assert_eq!(folder.work("points", goes).await.unwrap_err().fault, Fault::Away);
     }
 }

@@ -113,10 +113,22 @@ impl Place for S3 {
             let answer =
                 self.ask((Method::GET, url.as_str()), None, (Bytes::new(), MAX_PAGE)).await?;
             if answer.status() != StatusCode::OK {
-                return Err(complaint(&format!("{folder}/"), &answer));
+                let error = complaint(&format!("{folder}/"), &answer);
+                // callers take a folder that is not found for an empty one
+                let is_there = token.is_some() || folder.is_empty();
+                return Err(match error.fault {
+                    Fault::NotFound if is_there => Fault::Failed.of(error.what),
+                    _ => error,
+                });
             }
             let page = ListObjectsV2::parse_response(&String::from_utf8_lossy(answer.body()))
                 .map_err(|error| Fault::Failed.of(format!("the answer is no listing: {error}")))?;
+            let keys = page.contents.iter().map(|file| &file.key);
+            let mut keys = keys.chain(page.common_prefixes.iter().map(|below| &below.prefix));
+            if let Some(key) = keys.find(|key| !key.starts_with(&prefix)) {
+                let key = names::shown(&key[..key.floor_char_boundary(200)]);
+                return Err(Fault::Failed.of(format!("the listing of {prefix} has {key}")));
+            }
             let own = |key: &str| key.strip_prefix(&prefix).unwrap_or_default().to_owned();
             all.extend(page.contents.iter().map(|file| {
                 let at = file.last_modified.as_ref().and_then(|at| at.parse().ok());
@@ -175,5 +187,52 @@ impl Place for S3 {
         let answer =
             self.ask((Method::DELETE, url.as_str()), None, (Bytes::new(), MAX_PAGE)).await?;
         if answer.status().is_success() { Ok(()) } else { Err(complaint(path, &answer)) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::{
+        io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
+        net::TcpListener,
+    };
+
+    use super::*;
+
+    /// What comes of listing a folder at a server that gives these answers.
+    async fn listed(folder: &str, answers: Vec<(u16, String)>) -> Result<usize> {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap()).parse().unwrap();
+        tokio::spawn(async move {
+            let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+            for (status, body) in answers {
+                while stream.read_line(&mut String::new()).await.unwrap() > 2 {}
+                let head = format!("HTTP/1.1 {status} x\r\nContent-Length: {}", body.len());
+                stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).await.unwrap();
+            }
+        });
+        let bucket = Bucket::new(url, rusty_s3::UrlStyle::Path, "bucket", "here").unwrap();
+        let place = S3::new(bucket, Credentials::new("key", "secret"), String::new(), None)?;
+        Ok(place.list(folder).await?.len())
+    }
+
+    #[tokio::test]
+    async fn a_listing_is_whole_or_fails() {
+        let page = |key: &str, rest: &str| {
+            let top = "ListBucketResult xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"";
+            (200, format!("<{top}><Contents><Key>{key}</Key></Contents>{rest}</ListBucketResult>"))
+        };
+        let first = || page("a/1", "<NextContinuationToken>on</NextContinuationToken>");
+        let none = || (404, "<Error><Code>NoSuchKey</Code></Error>".to_owned());
+        assert_eq!(listed("a", vec![first(), page("a/2", "")]).await, Ok(2));
+        for (folder, answers) in [
+            ("a", vec![first(), none()]),
+            ("", vec![none()]),
+            ("a", vec![page("a/1", "<IsTruncated>true</IsTruncated>")]),
+            // encoded, and it does not say so
+            ("a", vec![page("a%2F1", "")]),
+        ] {
+            assert_eq!(listed(folder, answers).await.unwrap_err().fault, Fault::Failed);
+        }
     }
 }

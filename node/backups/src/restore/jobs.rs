@@ -49,6 +49,8 @@ pub(super) struct Progress {
     pub(super) step: Option<Step>,
     /// What that step has added to the report.
     pub(super) last: Counts,
+    /// The last mailbox of which a folder did not come back: nothing is removed from it.
+    pub(super) spared: Option<u32>,
     pub(super) report: Report,
 }
 

@@ -125,6 +125,16 @@ pub struct Report {
     pub error: Option<String>,
 }
 
+impl Report {
+    /// Of a preview: whether it has shown that so many items of a folder go to the bin, or had no room to say.
+    pub(super) fn lets_go(&self, (mailbox, path): (Uuid, &str), items: usize) -> bool {
+        match self.lines.iter().find(|line| line.mailbox == mailbox && line.path == path) {
+            Some(line) => items as u64 <= line.counts.removed,
+            None => items == 0 || self.more_lines > 0,
+        }
+    }
+}
+
 /// Messages, events and contacts, by what becomes of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = RestoreCounts)]

@@ -9,7 +9,7 @@ use std::time::Duration;
 use posthouse_store::ModSeq;
 
 use super::{
-    Counts, Halt, Line, Report, browse,
+    Counts, Halt, Line, Report, Way, browse,
     compare::{Fate, Here},
     jobs::{Job, Part, Progress, Step},
     live::Live,
@@ -31,6 +31,8 @@ pub(super) struct Work<'a> {
     runner: &'a Runner,
     job: &'a Job,
     pub(super) is_preview: bool,
+    /// What was agreed to, unless this makes the preview.
+    preview: Option<Report>,
     progress: Progress,
     /// Whether another node, or this one before a restart, has begun it.
     is_taken_up: bool,
@@ -71,7 +73,8 @@ impl<'a> Work<'a> {
             (!jobs.has(job.id, Part::Started), jobs.get(job.id, Part::Working));
         let (is_taken_up, noted) = (progress.is_some(), Duration::ZERO);
         let progress = progress.unwrap_or_default();
-        let mut work = Self { runner, job, is_preview, progress, is_taken_up, noted };
+        let preview = jobs.get(job.id, Part::Preview).filter(|_| !is_preview);
+        let mut work = Self { runner, job, is_preview, preview, progress, is_taken_up, noted };
         work.noted = work.now();
         work
     }
@@ -149,6 +152,9 @@ impl<'a> Work<'a> {
     ) -> Result<Report, Halt> {
         if self.is_preview {
             self.progress = Progress::default();
+            if !point.info.complete && self.job.order.way == Way::Replace {
+                self.problem("this restore point is not whole: a mailbox that could not be read then is in it as it was earlier");
+            }
         }
         let mailboxes = target::mailboxes(point, &self.job.order);
         let marks = self.marks(&mailboxes).await?;
@@ -214,10 +220,20 @@ impl<'a> Work<'a> {
             if !self.is_past((number, false, folder, u32::MAX)) {
                 let before = self.progress.report.counts;
                 let brought = self.bring(&site, pair, folder).await;
+                if matches!(brought, Err(Halt::Folder(_))) {
+                    self.progress.spared = Some(number);
+                }
                 self.close(&site, pair, before, brought)?;
             }
         }
-        if site.target.removes() {
+        // what did not come back may lie in another folder by now, and look like something that was not there then
+        let is_spared = saved.print.is_none() || self.progress.spared == Some(number);
+        if site.target.removes() && is_spared {
+            let whose = browse::called(saved);
+            self.problem(&format!(
+                "{whose}: nothing goes to the bin, as not all comes back. Try another restore point"
+            ));
+        } else if site.target.removes() {
             let id = |pair: &Pair| pair.here.as_ref().map(|here| here.id.0);
             pairs.sort_by_key(id);
             for pair in &pairs {
@@ -334,6 +350,12 @@ impl<'a> Work<'a> {
     async fn clear(&mut self, site: &Site<'_>, pair: &Pair, folder: u64) -> Result<(), Halt> {
         let both = site.target.compare(site.repository, &site.live, pair, site.mark).await?;
         let extra: Vec<&Here> = both.extra().collect();
+        // the items of a folder that gets another name do not change, so the mark does not protect them
+        let line = (site.target.saved.id.0, pair.path.as_str());
+        if self.preview.as_ref().is_some_and(|preview| !preview.lets_go(line, extra.len())) {
+            let why = "it has more for the bin than the preview showed, so nothing goes there. Ask for a new preview";
+            return Err(Halt::Folder(why.into()));
+        }
         let spans: Vec<_> =
             extra.chunk_by(|one, other| one.uid / SPAN == other.uid / SPAN).collect();
         for items in spans {

@@ -12,7 +12,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{Fault, Result, net};
+use crate::{Fault, Result, guarded, net};
 
 /// Most servers take calls only from ports below 1024. These are clear of the ports of mail.
 const RESERVED: Range<u16> = 665..988;
@@ -80,7 +80,9 @@ async fn from_reserved(to: SocketAddr) -> Option<TcpStream> {
 impl nfs3_client::io::AsyncRead for Wire {
     async fn async_read(&mut self, buf: &mut [u8]) -> io::Result<usize> {
         if self.record.position() == self.record.get_ref().len() as u64 {
-            self.record = io::Cursor::new(self.next_record().await?);
+            // a long listing or a large file has much more time, but not for a server that says nothing
+            let record = timeout(guarded::time_for(MAX_RECORD as u64), self.next_record());
+            self.record = io::Cursor::new(record.await??);
         }
         io::Read::read(&mut self.record, buf)
     }
@@ -89,5 +91,22 @@ impl nfs3_client::io::AsyncRead for Wire {
 impl nfs3_client::io::AsyncWrite for Wire {
     async fn async_write(&mut self, buf: &[u8]) -> io::Result<usize> {
         self.stream.write_all(buf).await.map(|()| buf.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use nfs3_client::io::AsyncRead;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_silent_server_is_given_up_within_minutes() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let mut wire = Wire { stream, record: io::Cursor::default() };
+        tokio::time::pause();
+        let read = timeout(std::time::Duration::from_secs(180), wire.async_read(&mut [0; 4])).await;
+        assert_eq!(read.unwrap().unwrap_err().kind(), io::ErrorKind::TimedOut);
     }
 }

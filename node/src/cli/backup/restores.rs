@@ -162,7 +162,11 @@ pub(super) fn show(session: &Session, restore: &Value) -> Result<()> {
 
 async fn changes(session: &Session, id: &str) -> Result<()> {
     let mut all = Vec::new();
-    for line in list(&session.get(&format!("restores/{id}")).await?["preview"]["lines"]) {
+    let restore = session.get(&format!("restores/{id}")).await?;
+    if restore["preview"]["more_lines"].as_u64() > Some(0) {
+        eprintln!("More folders change than are listed: ask for the preview of a smaller part.");
+    }
+    for line in list(&restore["preview"]["lines"]) {
         let path = encode(line["path"].as_str().unwrap_or_default());
         let path = format!(
             "restores/{id}/changes?limit=1000&mailbox={}&path={path}",

@@ -96,3 +96,53 @@ async fn what_a_damaged_backup_cannot_give_is_named_and_the_rest_comes_back() {
     let now: Vec<_> = lab.seen(lab.anna).await.into_iter().map(|one| (one.0, one.1)).collect();
     assert_eq!(now, ["moved", "whole"].map(|one| ("Work".to_owned(), new_item(one).message.0)));
 }
+
+async fn rename(lab: &Lab, from: &str, to: &str) {
+    let (mailbox, from, to) = (lab.anna, from.into(), to.into());
+    assert_eq!(lab.ask(Request::RenameFolder { mailbox, from, to }).await, Response::Done);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_removed_from_a_mailbox_of_which_a_folder_does_not_come_back() {
+    let lab = Lab::new().await;
+    lab.add(lab.anna, "Work", &["plan", "budget"]).await;
+    lab.world.back_up().await;
+    let first: Vec<_> = lab.world.place.0.lock().files.keys().cloned().collect();
+    lab.add(lab.anna, "Zoo", &["tickets"]).await;
+    let point = lab.world.back_up().await;
+    rename(&lab, "Work", "Job").await;
+    let before = lab.seen(lab.anna).await;
+    lab.remove(lab.anna, "Zoo", (1, 1)).await;
+    let preview = lab.preview(lab.order(point, None, Way::Replace)).await;
+    assert_eq!(deeds(&preview.preview), [3, 0, 2]);
+    let is_lost = |path: &String| path.starts_with("lists/") && first.contains(path);
+    lab.world.place.0.lock().files.retain(|path, _| !is_lost(path));
+
+    // also if the one who goes on has not seen the folder fail
+    let (id, mut view) = (preview.id, lab.restores.start(actor(), preview.id).await.unwrap());
+    while view.state.is_open() {
+        let last = step(&lab, id);
+        view = lab.until(id, |view| !view.state.is_open() || step(&lab, id) != last).await;
+    }
+    assert_eq!((view.state, deeds(&view.report)), (State::Incomplete, [1, 0, 0]));
+    assert!(view.report.unwrap().problems[1].contains("nothing goes to the bin"));
+    assert_eq!((lab.seen(lab.anna).await, lab.binned().await), (before, Vec::new()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_folder_that_is_moved_in_after_the_preview_keeps_its_mail() {
+    let lab = Lab::new().await;
+    lab.add(lab.anna, "Work", &["plan"]).await;
+    lab.add(lab.anna, "Private", &["letter"]).await;
+    let point = lab.world.back_up().await;
+    lab.add(lab.anna, "Work", &["newer"]).await;
+    let id = lab.preview(lab.order(point, Some("Work"), Way::Replace)).await.id;
+    rename(&lab, "Private", "Work/Private").await;
+    let changes = lab.restores.changes(actor(), id, (lab.anna.0, "Work/Private"), (0, 9)).await;
+    assert_eq!(changes.unwrap().total, 0);
+
+    let done = lab.finish(id).await;
+    assert_eq!((done.state, deeds(&done.report)), (State::Incomplete, [0, 0, 1]));
+    assert!(done.report.unwrap().problems[0].contains("Work/Private: it has more for the bin"));
+    assert_eq!(lab.binned().await, hashes([new_item("newer").message.0]));
+}

@@ -46,6 +46,8 @@ export function PlaceFields(props: { value: Place; onChange: (place: Place) => v
       error={fieldError(props.error, "secret")} onChange={(e) => change({ secret: e.currentTarget.value })} />
   );
   const tried = trial.data;
+  // a trial knows no kept secret, and one with an empty password counts as a wrong sign-on there
+  const lacksSecret = Boolean(props.hasSecret) && secret === "" && (location.kind === "smb" || location.kind === "s3");
   return (
     <Stack gap="sm">
       <NativeSelect label="Kind of place" value={location.kind} data={Object.entries(KINDS).map(([value, [label]]) => ({ value, label }))}
@@ -74,7 +76,12 @@ export function PlaceFields(props: { value: Place; onChange: (place: Place) => v
           <Checkbox label="The bucket is part of the host name" checked={location.host_style ?? false} onChange={(e) => set({ host_style: e.currentTarget.checked })} />
         </>
       )}
-      {!props.noTrial && <Group><Button variant="default" loading={trial.isPending} onClick={() => trial.mutate()}>Try it</Button></Group>}
+      {!props.noTrial && (
+        <Group>
+          <Button variant="default" disabled={lacksSecret} loading={trial.isPending} onClick={() => trial.mutate()}>Try it</Button>
+          {lacksSecret && <Text size="sm" c="dimmed">To try it, enter the password or secret key again.</Text>}
+        </Group>
+      )}
       <ProblemAlert error={trial.error} />
       {tried && !tried.problem && (
         <Alert color="green" variant="light" role="status" title={props.writes ? "This node can write and read there" : "This node can read there"}>
