@@ -113,6 +113,8 @@ pub(crate) struct Whose<'a> {
     pub administrator: Option<&'a str>,
     /// A folder of this node for what has to be unpacked.
     pub scratch: &'a Path,
+    /// The names there of all people of the move; needed for files only.
+    pub all: &'a [String],
 }
 
 impl Origin {
@@ -189,7 +191,8 @@ impl Origin {
             Self::Files { place } => {
                 let place = place.open(whose.administrator.unwrap_or_default());
                 let place = place.map_err(|error| Trouble::Lasting(error.to_string()))?;
-                Ok(Box::new(Files::new(place, whose.login, whose.scratch.to_owned())))
+                let files = Files::new(place, whose.login, whose.scratch.to_owned());
+                Ok(Box::new(files.beside(whose.all.to_vec())))
             }
         }
     }

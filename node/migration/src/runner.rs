@@ -236,9 +236,17 @@ impl Runner {
             let administrator = self.all.unseal(task.id, sealed);
             let [own, administrator] =
                 [&own, &administrator].map(|it| it.as_ref().map(|it| it.as_str()));
+            let people = (!origin.is_server()).then(|| kept_people(&self.all.directory, task.id));
+            let all: Vec<_> = people.into_iter().flatten().map(|(_, one)| one.login).collect();
             let own = own.filter(|_| task.person.password_for.contains(&origin.receiver()));
             let (source, address) = (
-                origin.open(&Whose { login, own, administrator, scratch: &self.scratch }),
+                origin.open(&Whose {
+                    login,
+                    own,
+                    administrator,
+                    scratch: &self.scratch,
+                    all: &all,
+                }),
                 origin.address(),
             );
             let id = hash(format!("{address}\n{login}").as_bytes());

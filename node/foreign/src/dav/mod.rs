@@ -135,17 +135,20 @@ async fn homes(server: &Server, path: &str, is_own: bool) -> Result<Vec<String>,
     Ok(if homes.is_empty() { vec![path.to_owned()] } else { homes })
 }
 
-fn folder(server: &Server, found: Resource) -> Option<Folder> {
+fn folder(server: &Server, found: Resource) -> Option<Result<Folder, Trouble>> {
     let role = found.role.filter(|_| !found.is_shared)?;
-    let path = server.path("/", &found.href).ok()?;
+    let path = match server.path("/", &found.href) {
+        Ok(path) => path,
+        Err(elsewhere) => return Some(Err(elsewhere)),
+    };
     let name = if found.name.is_empty() { last_name(&path) } else { found.name };
-    Some(Folder {
+    Some(Ok(Folder {
         key: server.url(&path),
         path: vec![name],
         role,
         subscribed: true,
         colour: found.colour,
-    })
+    }))
 }
 
 impl Dav {
@@ -187,7 +190,12 @@ impl Dav {
             for home in homes {
                 match server.ask("PROPFIND", &home, "1", propfind(OF_FOLDERS)).await {
                     Ok(all) => {
-                        listing.found.extend(all.into_iter().filter_map(|one| folder(server, one)))
+                        for found in all.into_iter().filter_map(|one| folder(server, one)) {
+                            match found {
+                                Ok(folder) => listing.found.push(folder),
+                                Err(elsewhere) => note(path, elsewhere.to_string()),
+                            }
+                        }
                     }
                     Err(Trouble::Folder(why)) => note(path, why),
                     Err(other) => return Err(other),
@@ -202,13 +210,17 @@ impl Dav {
     async fn objects(&mut self, folder: &Folder) -> Result<Listing<Entry>, Trouble> {
         let (server, path) = self.place(folder)?;
         let found = server.ask("PROPFIND", &path, "1", propfind(OF_OBJECTS)).await?;
-        let entry = |one: Resource| {
-            let key = server.path(&path, &one.href).ok()?;
-            let is_object = !one.is_collection && !key.ends_with('/');
-            let size = one.size.unwrap_or(USUAL_SIZE);
-            is_object.then(|| Entry { key, version: one.version, size, ..Entry::default() })
-        };
-        Ok(found.into_iter().filter_map(entry).collect::<Vec<_>>().into())
+        let mut entries = Vec::new();
+        for one in found.into_iter().filter(|one| !one.is_collection) {
+            // left out, it would be taken for deleted
+            let key =
+                server.path(&path, &one.href).map_err(|why| Trouble::Folder(why.to_string()))?;
+            if !key.ends_with('/') {
+                let size = one.size.unwrap_or(USUAL_SIZE);
+                entries.push(Entry { key, version: one.version, size, ..Entry::default() });
+            }
+        }
+        Ok(entries.into())
     }
 
     async fn contents(

@@ -143,6 +143,24 @@ async fn the_password_goes_to_no_other_server() {
 }
 
 #[tokio::test]
+async fn what_is_listed_as_being_elsewhere_is_named() {
+    let (other, asked) = serve(annas).await;
+    let (calendar, event) = (format!("{other}/b/"), format!("{other}/a/1.ics"));
+    let (url, _) = serve(move |request| match request {
+        "PROPFIND /a/" => said(&[(&event, "")]),
+        _ => said(&[("/a/", CALENDAR), (&calendar, CALENDAR)]),
+    })
+    .await;
+    let mut source = dav(format!("{url}/{{local}}/"), false);
+    let Listing { found, problems } = source.folders().await.unwrap();
+    assert!(found.len() == 1 && problems[0].why.contains(&other), "{problems:?}");
+    assert!(
+        matches!(source.list(&found[0]).await, Err(Trouble::Folder(why)) if why.contains(&other))
+    );
+    assert!(asked.lock().unwrap().is_empty());
+}
+
+#[tokio::test]
 async fn what_passes_is_told_from_what_lasts() {
     for (said, passes, word) in [
         ("401 No", false, "password"),

@@ -10,8 +10,10 @@ const FOLDERS: [(Role, &str, &[&str]); 6] = [
     (Role::Inbox, "INBOX", &["inbox", "posteingang"]),
     (Role::Sent, "Sent", &["sent", "gesendet"]),
     (Role::Drafts, "Drafts", &["draft", "drafts", "entwurf", "entwürfe"]),
-    (Role::Archive, "Archive", &[]),
+    (Role::Archive, WITHOUT, &[]),
 ];
+/// The folder of messages without a label.
+pub(super) const WITHOUT: &str = "Archive";
 /// Most folders that one message is put into.
 const MAX_LABELS: usize = 100;
 
@@ -52,7 +54,7 @@ pub(super) fn folders(marks: &mut Marks) -> Vec<String> {
     // what was deleted keeps its labels, and is shown under none of them
     match found.iter().find(|name| matches!(role(name), Role::Trash | Role::Junk)) {
         Some(only) => vec![only.clone()],
-        None if found.is_empty() => vec!["Archive".to_owned()],
+        None if found.is_empty() => vec![WITHOUT.to_owned()],
         None => found,
     }
 }

@@ -30,11 +30,13 @@ impl Marks {
     pub(super) fn take(message: &[u8], gmail: bool) -> (Self, Vec<u8>, &[u8]) {
         let header = Header::of(message);
         let (mut marks, mut kept, mut from) = (Self::default(), Vec::new(), 0);
-        let mut seen = Vec::new();
+        let (mut seen, mut has_travelled) = (Vec::new(), false);
         for field in header.fields() {
             let name = field.name.to_ascii_lowercase();
             let text = || String::from_utf8_lossy(&unfold(field.value)).into_owned();
             let is_first = !seen.contains(&name);
+            let was_gone = marks.is_gone;
+            has_travelled |= name == "received";
             match name.as_str() {
                 _ if !is_first => continue,
                 "status" | "x-status" if text().bytes().all(|b| b"ROUNAFDT$ ".contains(&b)) => {
@@ -56,6 +58,10 @@ impl Marks {
                 "x-gmail-labels" if gmail => marks.labels = Some(decode_words(&text())),
                 name if COUNTERS.contains(&name) => {}
                 _ => continue,
+            }
+            // programs write that at the top; further down it came with the message, from another's file or from its sender
+            if has_travelled {
+                marks.is_gone = was_gone;
             }
             seen.push(name);
             let at = field.raw.as_ptr().addr() - message.as_ptr().addr();

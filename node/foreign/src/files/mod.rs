@@ -10,6 +10,7 @@ pub mod mbox;
 pub mod names;
 mod pst;
 mod read;
+mod signs;
 mod survey;
 #[cfg(test)]
 mod tests;
@@ -38,6 +39,8 @@ const AT_ONCE: usize = 8;
 pub struct Files {
     place: Arc<dyn Place>,
     person: String,
+    /// Who else gets files from this place.
+    others: Vec<String>,
     scratch: PathBuf,
     readpst: PathBuf,
     /// By the keys of the folders.
@@ -132,6 +135,7 @@ impl Files {
         Self {
             place,
             person: person.to_owned(),
+            others: Vec::new(),
             scratch,
             readpst: pst::PROGRAM.into(),
             holds,
@@ -139,13 +143,20 @@ impl Files {
             unpacked,
         }
     }
+
+    /// With the names of the others who get files from this place, so that nobody gets those of a namesake in another domain.
+    #[must_use]
+    pub fn beside(self, others: Vec<String>) -> Self {
+        Self { others, ..self }
+    }
 }
 
 impl Source for Files {
     fn folders(&mut self) -> BoxFuture<'_, Result<Listing<Folder>, Trouble>> {
         Box::pin(async {
             self.close().await;
-            let Listing { found, problems } = survey::roots(&*self.place, &self.person).await?;
+            let Listing { found, problems } =
+                survey::roots(&*self.place, &self.person, &self.others).await?;
             let mut walk =
                 walk::Walk { files: self, listing: Listing { found: Vec::new(), problems } };
             for root in found {

@@ -43,6 +43,11 @@ pub(super) fn level(file: &str) -> String {
     if [false, true].iter().any(|dots| escaped(&plain, *dots) == name) { plain } else { name }
 }
 
+/// Whether a file is some program's own. A message that is called after its subject may begin with a dot; `._` is what macOS adds.
+pub(super) fn is_hidden(file: &str) -> bool {
+    file.starts_with("._") || (file.starts_with('.') && extension(file).1 != "eml")
+}
+
 /// The name without its extension, and that in lower case.
 pub(super) fn extension(name: &str) -> (&str, String) {
     match name.rsplit_once('.') {

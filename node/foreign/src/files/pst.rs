@@ -45,6 +45,19 @@ pub(super) fn role(extension: &str) -> Option<Role> {
     }
 }
 
+fn free(folder: &Path) -> io::Result<u64> {
+    let disk = nix::sys::statvfs::statvfs(folder)?;
+    Ok(disk.blocks_available().saturating_mul(disk.fragment_size()))
+}
+
+/// Ends when half of the reserve is used up. A file can unpack to any size, and readpst goes on when a disk is full.
+async fn running_out(folder: &Path) -> io::Error {
+    while !free(folder).is_ok_and(|bytes| bytes < RESERVE / 2) {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    io::Error::other("this node's disk is nearly full")
+}
+
 /// A new folder in `scratch`. Those that a program which died has left there go.
 fn home(scratch: &Path, size: u64) -> io::Result<TempDir> {
     static OURS: std::sync::LazyLock<String> = std::sync::LazyLock::new(|| {
@@ -60,9 +73,8 @@ fn home(scratch: &Path, size: u64) -> io::Result<TempDir> {
             fs::remove_dir_all(entry.path())?;
         }
     }
-    let disk = nix::sys::statvfs::statvfs(scratch)?;
     let needed = size.saturating_mul(3).saturating_add(RESERVE);
-    if disk.blocks_available().saturating_mul(disk.fragment_size()) < needed {
+    if free(scratch)? < needed {
         return Err(io::Error::other(format!(
             "{} MB have to be free on this node's disk",
             needed >> 20
@@ -106,8 +118,15 @@ pub(super) async fn unpack(
             .map_err(failed)?;
     }
     file.flush().await.map_err(failed)?;
-    // a file for each item, in UTF-8, without a second text in RTF, by one process
-    let running = command().args(["-e", "-8", "-b", "-j", "0", "-o"]).args([&out, &copy]).output();
+    // a file for each item, "Deleted Items" too, in UTF-8, without a second text in RTF, by one process
+    let running =
+        command().args(["-e", "-D", "-8", "-b", "-j", "0", "-o"]).args([&out, &copy]).output();
+    let running = async {
+        tokio::select! {
+            ended = running => ended,
+            error = running_out(&out) => Err(error),
+        }
+    };
     let patience = Duration::from_secs(600 + size / 500_000);
     let ended = tokio::time::timeout(patience, running)
         .await
@@ -134,7 +153,7 @@ pub(super) async fn unpack(
 fn skipped(line: &str) -> Option<String> {
     let (folder, counts) = line.trim().rsplit_once(" - ")?;
     let count: u64 = counts.strip_suffix(" items skipped.")?.rsplit(' ').next()?.parse().ok()?;
-    (count > 0).then(|| format!("{count} items of {folder} are of a kind that {PROGRAM} does not read, such as tasks, notes and lists of contacts"))
+    (count > 0).then(|| format!("{count} items of {folder} are damaged, or of a kind that {PROGRAM} does not read, such as tasks, notes and lists of contacts"))
 }
 
 fn collect(

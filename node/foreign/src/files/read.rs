@@ -41,7 +41,7 @@ async fn files_in(
     match place.list(folder).await {
         Ok(all) => Ok(all
             .into_iter()
-            .filter(|one| one.kind != Kind::Folder && !one.name.starts_with('.'))
+            .filter(|one| one.kind != Kind::Folder && !names::is_hidden(&one.name))
             .collect()),
         // copies leave out empty folders
         Err(error) if error.fault == Fault::NotFound => Ok(Vec::new()),

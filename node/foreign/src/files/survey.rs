@@ -41,11 +41,27 @@ pub(super) struct Root {
     pub(super) entry: Entry,
 }
 
-/// What is this person's. `anna@x.test` has what is called `anna` too, and `anna` what is called so in one domain only.
-pub(super) async fn roots(place: &dyn Place, person: &str) -> Result<Listing<Root>, Trouble> {
+/// What is this person's. `anna@x.test` has what is called `anna` too, and `anna` what is called so in one domain only; but
+/// not what may as well be meant for one of the `others`.
+pub(super) async fn roots(
+    place: &dyn Place,
+    person: &str,
+    others: &[String],
+) -> Result<Listing<Root>, Trouble> {
     let person = person.to_lowercase();
     let local = person.split('@').next().unwrap_or_default();
     let Listing { mut found, mut problems } = look(place, Some(local)).await?;
+    let is_namesake = |other: &String| *other != person && other.split('@').next() == Some(local);
+    let namesakes: Vec<_> =
+        others.iter().map(|other| other.to_lowercase()).filter(is_namesake).collect();
+    found.retain(|(name, _)| !namesakes.contains(name));
+    if let Some(other) = namesakes.first().filter(|_| person != local)
+        && let Some(at) = found.iter().position(|(name, _)| name == local)
+    {
+        found.remove(at);
+        let why = format!("What is called so may be for {other} too. Call it by the whole address");
+        problems.push(Problem { what: local.to_owned(), why });
+    }
     if found.iter().any(|(name, _)| *name == person) || person != local {
         found.retain(|(name, _)| *name == person || name == local);
     } else if found.len() > 1 {

@@ -231,6 +231,59 @@ async fn maildirs_of_both_layouts_are_read_and_a_broken_file_is_named() {
     assert!(problems.contains("1000000002.c:2,: this is no message"), "{problems}");
 }
 
+#[tokio::test]
+async fn nobody_gets_the_files_of_a_namesake() {
+    let disk = Disk::with(&[("anna/1.eml", "A: 1\n"), ("anna@y.test/1.eml", "A: 2\n")]);
+    let of = |person, other: &str| read(disk.of(person).beside(vec![other.to_owned()]));
+    let (all, _, problems) = of("anna@y.test", "Anna").await;
+    assert_eq!((all, &*problems), (seen(&[("INBOX Inbox", &["1|A: 2\n"])]), ""));
+    assert_eq!(of("anna", "anna@y.test").await.0, seen(&[("INBOX Inbox", &["1|A: 1\n"])]));
+    assert_eq!(of("anna@y.test", "ben").await.0.len(), 2);
+    let (all, _, problems) = of("anna@x.test", "anna@z.test").await;
+    assert!(all.is_empty() && problems.contains("for anna@z.test too"), "{problems}");
+    fs::remove_dir_all(disk.0.path().join("place/anna")).unwrap();
+    assert_eq!(of("anna", "anna@y.test").await.0, []);
+}
+
+#[tokio::test]
+async fn no_mail_is_left_out_without_a_word() {
+    let forged = "Received: by x\nX-Mozilla-Status: 0008\nA: 7\n";
+    let joined = format!(
+        "From 17@xxx Mon Nov 02 11:00:00 +0100 2026\nX-Gmail-Labels: Sent\nA: 8\n\n{FROM}A: 9\n"
+    );
+    let disk = Disk::with(&[
+        // a Maildir without its empty folders
+        ("anna/Maildir/.Read/cur/1:2,S", "A: 1\n"),
+        ("anna/Maildir/.Unread/new/1", "A: 2\n"),
+        ("anna/.cache/1.eml", "A: none\n"),
+        ("anna/dovecot/cur/1", "A: 3\n"),
+        ("anna/dovecot/Beside.mbox", &format!("{FROM}A: 4\n")),
+        ("anna/Kerio/#msgs/", ""),
+        ("anna/Kerio/#1/#msgs/00000001.eml", "A: 5\n"),
+        ("anna/Saved/...and more.eml", "A: 6\n"),
+        ("anna/Saved/._a.eml", "\0"),
+        ("anna/Sent to.mbox", &format!("{FROM}{forged}")),
+        ("anna/joined.mbox", &joined),
+        ("anna/MH/1", "Return-Path: <>\n\ntext\n"),
+        ("anna/MH/notes.txt", "text\n\nFrom: me\n"),
+    ]);
+    let (all, _, problems) = read(disk.of("anna")).await;
+    let wanted = [
+        ("Archive Archive", &["0|A: 9\n"][..]),
+        ("Kerio Mail", &[]),
+        ("Kerio>#1 Mail", &["0|A: 5\n"]),
+        ("Read Mail", &["1|A: 1\n"]),
+        ("Saved Mail", &["1|A: 6\n"]),
+        ("Sent Sent", &["1|A: 8\n"]),
+        ("Sent to Mail", &["0|Received: by x\nA: 7\n"]),
+        ("Unread Mail", &["0|A: 2\n"]),
+        ("dovecot Mail", &["0|A: 3\n"]),
+        ("dovecot>Beside Mail", &["0|A: 4\n"]),
+    ];
+    assert_eq!(all, seen(&wanted));
+    assert!(problems.contains("anna/MH: 1 files have mail"), "{problems}");
+}
+
 const EVENT: &str = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nSUMMARY:Frühstück\nEND:VEVENT\nEND:VCALENDAR\n";
 const CARD: &str = "BEGIN:VCARD\nFN:Jörg Müller\nEND:VCARD\n";
 
@@ -304,7 +357,8 @@ async fn kerios_store_is_read_and_a_lost_index_costs_no_mail() {
 /// Writes what readpst does, with numbers that differ from run to run as they do there.
 const READPST: &str = r#"#!/bin/sh
 [ "$1" = -V ] && exit
-cd "$7" && mkdir -p Top/Inbox Top/Dates && cp "$8" Top/Inbox/10.eml
+cd "$8" && mkdir -p Top/Inbox Top/Dates && cp "$9" Top/Inbox/10.eml
+case " $* " in *" -D "*) mkdir 'Top/Deleted Items' && echo 'A: 3' >'Top/Deleted Items/1.eml' ;; esac
 printf 'Status: RO\nA: 1\n\n--LibPST-iamunique-%s_-_-\n' $$ >Top/Inbox/9.eml
 printf 'UID:0x%s\nDTSTAMP:%s\nCREATED:20200101T000000Z\n' $$ $$ >Top/Dates/1.ics
 echo '	"Tasks" - 0 items done, 3 items skipped.'
@@ -324,7 +378,10 @@ async fn what_readpst_unpacks_is_the_same_in_each_run_and_does_not_stay() {
     assert_eq!(first, with(program).await);
     assert_eq!(
         first.0[1..],
-        seen(&[("Inbox Inbox", &["1|A: 1\n\n--LibPST-iamunique-1_-_-\n", "0|A: 2\n"])])
+        seen(&[
+            ("Deleted Items Mail", &["0|A: 3\n"]),
+            ("Inbox Inbox", &["1|A: 1\n\n--LibPST-iamunique-1_-_-\n", "0|A: 2\n"])
+        ])
     );
     assert!(
         first.0[0].0 == "Dates Calendar" && first.2.contains("3 items of \"Tasks\""),

@@ -7,9 +7,9 @@ use futures_util::future::BoxFuture;
 use posthouse_places::{Entry, Kind, Place, join, shown};
 
 use super::{
-    Files, Holds, MAX_INDEX, kerio, labels, maildir, mbox, names, pst, survey::Root, trouble,
+    Files, Holds, MAX_INDEX, kerio, labels, maildir, mbox, names, pst, signs, survey::Root, trouble,
 };
-use crate::{Folder, Listing, Problem, Role, Trouble, dav::answer::colour};
+use crate::{Folder, Listing, Problem, Role, Trouble};
 
 const MAX_DEPTH: usize = 64;
 const MAX_FOLDERS: usize = 50_000;
@@ -19,8 +19,7 @@ const MAX_CALENDARS: usize = 200;
 pub const ADDRESS_BOOKS: &str = "Address books";
 
 pub(super) fn is_maildir(entries: &[Entry]) -> bool {
-    let has =
-        |name: &str| entries.iter().any(|entry| entry.kind == Kind::Folder && entry.name == name);
+    let has = |name| signs::has_folder(entries, name);
     has("cur") || (has("new") && has("tmp"))
 }
 
@@ -71,7 +70,7 @@ impl Walk<'_> {
                     )
                     .await
                 }
-                _ => self.file(&file, Vec::new(), &root.entry, true).await,
+                _ => self.file(&file, Vec::new(), &root.entry, true).await.map(drop),
             },
         };
         self.go_on(&file, done)
@@ -112,7 +111,11 @@ impl Walk<'_> {
                 ));
             }
             let entries = self.files.place.list(&at.file).await.map_err(trouble)?;
-            let is_maildir = is_maildir(&entries);
+            // buckets and many copies have no empty folders
+            let own = at.file.rsplit('/').next().unwrap_or_default();
+            let is_called_so = own.starts_with('.') || own.eq_ignore_ascii_case("maildir");
+            let is_maildir =
+                is_maildir(&entries) || (is_called_so && signs::has_folder(&entries, "new"));
             let is_kerio = entries.iter().any(|entry| entry.name == kerio::MESSAGES);
             let is_apple = at.file.ends_with(".mbox");
             if is_maildir {
@@ -122,6 +125,12 @@ impl Walk<'_> {
                     Role::Mail,
                     Holds::Maildir(at.file.clone()),
                 );
+                let is_added = |entry: &&Entry| {
+                    ["pst", "ost", "mbox", "mbx", "eml", "ics", "vcf"]
+                        .contains(&names::extension(&entry.name).1.as_str())
+                };
+                let added: Vec<_> = entries.iter().filter(is_added).cloned().collect();
+                self.plain_files(&at, &added, false).await?;
             } else if is_kerio {
                 let role = self.kerio_role(&at).await?;
                 self.add(
@@ -140,24 +149,29 @@ impl Walk<'_> {
                 let (name, (stem, extension)) =
                     (entry.name.as_str(), names::extension(&entry.name));
                 let is_top = at.is_top && !has_inbox;
+                let (file, place) = (join(&at.file, name), self.files.place.clone());
                 let path = match name {
                     "cur" | "new" | "tmp" if is_maildir => continue,
-                    "courierimapkeywords" | "courierimaphieracl" | "dovecot" | "sieve"
-                        if at.path.is_empty() || is_maildir =>
-                    {
-                        continue;
-                    }
+                    "courierimapkeywords" | "courierimaphieracl" => continue,
                     "__MACOSX" | "__keriomapi__STORE" => continue,
-                    _ if is_kerio && name.starts_with('#') => continue,
+                    kerio::MESSAGES if is_kerio => continue,
+                    // Kerio's own, unless somebody has called a folder so
+                    _ if is_kerio && name.starts_with('#') => {
+                        if !signs::holds(&*place, &file, &[kerio::MESSAGES]).await? {
+                            continue;
+                        }
+                        below(&at.path, name)
+                    }
                     _ if is_top && (is_wrapper(name) || name == "Takeout") => Vec::new(),
-                    _ if is_maildir && name.starts_with('.') => {
+                    _ if name.starts_with('.') => {
+                        if !is_maildir && !signs::holds(&*place, &file, &["cur", "new"]).await? {
+                            continue;
+                        }
                         [at.path.clone(), maildir::levels(name)].concat()
                     }
-                    _ if name.starts_with('.') => continue,
                     _ if matches!(extension.as_str(), "sbd" | "mbox") => below(&at.path, stem),
                     _ => below(&at.path, name),
                 };
-                let file = join(&at.file, name);
                 let inner = At {
                     file: file.clone(),
                     path,
@@ -185,10 +199,12 @@ impl Walk<'_> {
         entries: &[Entry],
         is_apple: bool,
     ) -> Result<(), Trouble> {
-        let files =
-            entries.iter().filter(|entry| entry.kind == Kind::File && !entry.name.starts_with('.'));
+        let files = entries
+            .iter()
+            .filter(|entry| entry.kind == Kind::File && !names::is_hidden(&entry.name));
         let has = |name: String| entries.binary_search_by(|entry| entry.name.cmp(&name)).is_ok();
         let (mut texts, mut has_messages, mut unread) = (Vec::new(), false, BTreeSet::new());
+        let mut unknown = 0;
         for entry in files {
             let (stem, extension) = names::extension(&entry.name);
             let (path, is_sure) = match extension.as_str() {
@@ -213,7 +229,13 @@ impl Walk<'_> {
             };
             let file = join(&at.file, &entry.name);
             let done = self.file(&file, path, entry, is_sure).await;
-            self.go_on(&file, done)?;
+            self.go_on(&file, done.map(|is_left| unknown += u64::from(is_left)))?;
+        }
+        if unknown > 0 {
+            let why = format!(
+                "{unknown} files have mail in a form that is not read. Call single messages .eml, or move by IMAP"
+            );
+            self.go_on(&at.file, Err(Trouble::Folder(why)))?;
         }
         if has_messages {
             self.add(
@@ -232,16 +254,16 @@ impl Walk<'_> {
         self.texts(&at.file, &at.path, &texts).await
     }
 
-    /// A file that may have many messages. `is_sure`: its name says so.
+    /// A file that may have many messages. `is_sure`: its name says so. Gives whether it has mail that is left unread.
     async fn file(
         &mut self,
         file: &str,
         path: Vec<String>,
         entry: &Entry,
         is_sure: bool,
-    ) -> Result<(), Trouble> {
+    ) -> Result<bool, Trouble> {
         if matches!(names::extension(&entry.name).1.as_str(), "pst" | "ost") {
-            return self.outlook(file, entry.size, &path).await;
+            return self.outlook(file, entry.size, &path).await.map(|()| false);
         }
         let head =
             if entry.size == 0 { Bytes::new() } else { head(&*self.files.place, file).await? };
@@ -252,7 +274,12 @@ impl Walk<'_> {
                 return Err(Trouble::Folder(why.into()));
             }
             Some(at) if mbox::is_gmail(&head[at..]) => {
-                let scan = Arc::new(super::scan(&*self.files.place, file).await?);
+                let mut scan = super::scan(&*self.files.place, file).await?;
+                // those that Google has not written, as in files that were joined
+                for found in scan.found.iter_mut().filter(|found| found.folders.is_empty()) {
+                    found.folders.push(labels::WITHOUT.to_owned());
+                }
+                let scan = Arc::new(scan);
                 self.listing.problems.extend(scan.problems.clone());
                 let all: BTreeSet<&String> =
                     scan.found.iter().flat_map(|found| &found.folders).collect();
@@ -266,7 +293,7 @@ impl Walk<'_> {
                     self.add(format!("label:{file}:{label}"), path, labels::role(label), holds);
                 }
             }
-            None if !is_sure => {}
+            None if !is_sure => return Ok(signs::is_mail(&head)),
             None if !head.trim_ascii().is_empty() => {
                 return Err(Trouble::Folder(
                     "This is no mbox: it does not begin with a line \"From …\"".into(),
@@ -274,7 +301,7 @@ impl Walk<'_> {
             }
             _ => self.add(format!("mbox:{file}"), path, Role::Mail, Holds::Mbox(file.to_owned())),
         }
-        Ok(())
+        Ok(false)
     }
 
     async fn outlook(&mut self, file: &str, size: u64, above: &[String]) -> Result<(), Trouble> {
@@ -322,7 +349,7 @@ impl Walk<'_> {
                     _ => match head(&*self.files.place, &file).await {
                         // it is named when it is fetched
                         Err(Trouble::Folder(_)) => (None, None),
-                        head => calendar(&head?),
+                        head => signs::calendar(&head?),
                     },
                 };
                 match name {
@@ -379,23 +406,4 @@ impl Walk<'_> {
         roles.dedup();
         Ok(if let [only] = roles[..] { only } else { Role::Mail })
     }
-}
-
-/// Name and colour that the beginning of a calendar's file says.
-fn calendar(head: &[u8]) -> (Option<String>, Option<String>) {
-    let cut =
-        head.iter().rposition(|byte| matches!(byte, b'\r' | b'\n')).map_or(head.len(), |at| at + 1);
-    // both halves of a line's end in UTF-16
-    let head = &head[..(cut + usize::from(head.get(cut) == Some(&0))).min(head.len())];
-    let text =
-        crate::saved::text(head, "").unwrap_or_default().replace("\r\n ", "").replace("\r\n\t", "");
-    let value = |name: &str| {
-        let line = text.lines().find(|line| {
-            line.split([':', ';']).next().is_some_and(|one| one.eq_ignore_ascii_case(name))
-        })?;
-        Some(line.split_once(':')?.1.trim()).filter(|value| !value.is_empty())
-    };
-    let name = value("X-WR-CALNAME")
-        .map(|name| name.replace("\\,", ",").replace("\\;", ";").replace("\\\\", "\\"));
-    (name, value("X-APPLE-CALENDAR-COLOR").and_then(colour))
 }

@@ -241,8 +241,13 @@ async fn a_password_does_not_go_along_to_another_server() {
 
 #[test]
 fn the_administrator_is_named_as_each_server_wants_it() {
-    let whose =
-        Whose { login: "anna", own: None, administrator: Some(PASSWORD), scratch: "".as_ref() };
+    let whose = Whose {
+        login: "anna",
+        own: None,
+        administrator: Some(PASSWORD),
+        scratch: "".as_ref(),
+        all: &[],
+    };
     let login = |sign_on: SignOn| {
         let server = Server {
             host: "old",

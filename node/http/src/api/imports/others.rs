@@ -18,7 +18,20 @@ const TARGETS: &[&str] = &["deliverto", "target", "targets", "destination", "got
 
 /// `None` if it is none of these.
 pub(super) fn read(text: &str) -> Option<Result<Table, String>> {
-    Some(people::read(text).or_else(|| table_of_lists(text))?.map(table))
+    let kept = if has_titles(text) { None } else { people::read(text) };
+    Some(kept.or_else(|| table_of_lists(text))?.map(table))
+}
+
+/// Whether one of the first lines names columns. With a heading above that, a table can look like XML or like a file of aliases.
+fn has_titles(text: &str) -> bool {
+    let (text, named) = csv::plain(text);
+    let is_titles = |record: &csv::Record| {
+        let known = record.fields.iter().filter(|cell| Column::named(cell) != Column::Unknown);
+        known.count() > 1 && !record.fields.iter().any(|cell| cell.contains([':', '@', '<']))
+    };
+    named.into_iter().chain(csv::SEPARATORS).any(|separator| {
+        csv::parse(&text, separator, HEAD).is_ok_and(|first| first.iter().any(is_titles))
+    })
 }
 
 /// Their numbers are their places in the order in which they are made.

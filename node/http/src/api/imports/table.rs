@@ -282,6 +282,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_heading_does_not_make_another_kind_of_file_of_a_table() {
+        for heading in ["Staff: 2026", "<Company> staff"] {
+            let text = format!("{heading}\nName\tFullName\n{}", "anna@x.test\tAnna\n".repeat(5));
+            let table = Table::read(&text).unwrap_or_else(|error| panic!("{error}"));
+            assert_eq!((table.users.len(), table.lists.len()), (5, 0), "{heading}");
+        }
+    }
+
+    #[test]
     fn what_is_written_is_read_again() {
         let (one, groups) = (["a".to_owned(), "b@x.test".to_owned()], ["staff".to_owned()]);
         let (fax, home_phone) = ("+49 30 2".into(), "+49 30 3".into());
