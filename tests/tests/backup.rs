@@ -98,5 +98,6 @@ fn a_restore_that_breaks_off_leaves_a_blank_node() {
     node.options_mut().no_answers = true;
     node.spawn().unwrap();
     assert!(node.log().contains("this node is blank again"), "{}", node.log());
-    assert!(node.log().contains("not set up yet"), "{}", node.log());
+    // it listens a moment before it says so
+    node.wait_for_log(&["not set up yet"]).unwrap();
 }
