@@ -163,7 +163,11 @@ fn deliver_until(
 fn nothing_acknowledged_is_lost_or_doubled_when_the_program_is_killed() {
     let mut node = TestNode::start().unwrap();
     let mut acknowledged = Vec::new();
-    for round in 0..8 {
+    for round in 0..32 {
+        // a busy machine needs more of them
+        if round >= 8 && acknowledged.len() > 50 {
+            break;
+        }
         let stop = Arc::new(AtomicBool::new(false));
         let clients = deliver_until(&node, &stop, round);
         std::thread::sleep(Duration::from_millis(40 + 35 * round as u64));
