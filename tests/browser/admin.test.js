@@ -366,7 +366,7 @@ test("whoever has fewer rights sees fewer pages, and no rights only the own acco
     if (rights !== "none") {
       await go(other.page, "Domains");
       const tabs = await other.page.getByRole("navigation", { name: "Mail", exact: true }).getByRole("link").allInnerTexts();
-      assert.deepEqual(tabs, ["Domains", "DNS records", "Check an address"]);
+      assert.deepEqual(tabs, ["Domains", "DNS records", "Check an address", "Bin and clean-out"]);
     }
     await shot(other.page, `rights-${rights}`);
     await other.page.goto(`${URL}/settings`);
