@@ -82,7 +82,7 @@ test("a colleague sees it on a telephone until it is no longer shared", async ()
   await shot(anna.page, "account-calendar-telephone");
   await finish(anna);
   await bob.page.reload();
-  await bob.page.getByText("Calendars and contacts").waitFor();
+  await bob.page.getByRole("heading", { name: "Calendars and contacts" }).waitFor();
   await bob.page.getByRole("list", { name: "Your calendars and address books" }).waitFor();
   assert.equal(await bob.page.getByText("Outings").count(), 0);
   await finish(bob);
