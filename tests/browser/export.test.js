@@ -32,7 +32,7 @@ test("lists come in, and mailboxes go out", async () => {
   const tab = await open(browser, URL, DESK);
   const { page } = tab;
   await signOn(page, URL, "admin", need("POSTHOUSE_PASSWORD"));
-  await page.getByText("You are signed on as").waitFor();
+  await page.getByRole("heading", { name: "Start", level: 1 }).waitFor();
   await page.goto(`${URL}/import`);
   await page.locator('input[type="file"]').setInputFiles({ name: "zimbra", mimeType: "text/plain", buffer: Buffer.from(ZIMBRA) });
   await page.getByText("Passwords that the old server has scrambled").waitFor();
