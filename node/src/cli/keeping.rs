@@ -48,7 +48,12 @@ fn days(text: &str) -> Result<Days, String> {
 
 fn folder(text: &str) -> Result<(String, Days), String> {
     let (name, value) = text.rsplit_once('=').ok_or("write it as NAME=DAYS")?;
-    Ok((name.to_owned(), days(value)?))
+    // as the node writes it, or a rule that is there would not be found
+    let mut levels: Vec<_> = name.trim().trim_matches('/').split('/').collect();
+    if let Some(first) = levels.first_mut().filter(|first| first.eq_ignore_ascii_case("inbox")) {
+        *first = "INBOX";
+    }
+    Ok((levels.join("/"), days(value)?))
 }
 
 #[derive(Debug, Subcommand)]
@@ -105,7 +110,10 @@ fn words(view: &Value) -> String {
         format!("{what} {days}{}", if own.is_null() { "" } else { ", set here" })
     };
     let (set, inherited) = (&view["set"], &view["inherited"]);
-    let mut lines = RULES.map(|(key, what)| line(what, &set[key], &inherited[key])).to_vec();
+    // a folder without a rule of its own follows that for all
+    let all = if set["all"].is_null() { &inherited["all"] } else { &set["all"] };
+    let above = |key: &str| if inherited[key].is_null() { all } else { &inherited[key] };
+    let mut lines = RULES.map(|(key, what)| line(what, &set[key], above(key))).to_vec();
     let (set, inherited) = (&set["folders"], &inherited["folders"]);
     let names =
         [set, inherited].into_iter().filter_map(Value::as_object).flat_map(|all| all.keys());
@@ -166,6 +174,9 @@ pub(super) async fn keeping(session: &Session, command: KeepingCommand) -> Resul
         KeepingCommand::Set { whose, bin, junk, trash, sent, all, folders, dry_run } => {
             let path = path(session, &whose).await?;
             let mut rules = session.get(&path).await?["set"].take();
+            if dry_run && !session.json && bin.is_some() {
+                say!("What is in bins for longer than that would be erased; it is not counted.");
+            }
             for ((key, _), given) in RULES.into_iter().zip([bin, junk, trash, sent, all]) {
                 if let Some(Days(days)) = given {
                     rules[key] = json!(days);
@@ -186,5 +197,26 @@ pub(super) async fn keeping(session: &Session, command: KeepingCommand) -> Resul
             }
         }
         KeepingCommand::Run => run(session).await,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_is_named_as_the_node_names_it() {
+        assert_eq!(folder("/Inbox/Lists/=30").map(|(name, _)| name), Ok("INBOX/Lists".to_owned()));
+    }
+
+    #[test]
+    fn the_rule_for_all_folders_shows_at_those_that_follow_it() {
+        let view = json!({ "set": { "all": 90 }, "inherited": { "bin": 30, "junk": 0 } });
+        let text = words(&view);
+        assert_eq!(
+            (text.matches("90 days").count(), text.matches("(off)").count()),
+            (3, 1),
+            "{text}"
+        );
     }
 }

@@ -3,6 +3,7 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { request, type Schemas } from "../../shared/api/client";
+import { staysOnEnter } from "../../shared/parts/bin/common";
 import { Confirm, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Listing } from "../../shared/parts/listing";
 
@@ -40,6 +41,7 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
     },
   });
   const field = (key: string) => ({
+    ...staysOnEnter,
     value: days[key], readOnly, min: 0, allowDecimal: false, allowNegative: false, hideControls: true, error: fieldError(trial.error, key),
     onChange: (value: Days) => setDays({ ...days, [key]: value }),
   });
@@ -56,7 +58,7 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
         <Title order={2} size="h5">Clean-out by age</Title>
         <Text size="sm" c="dimmed" maw={640}>
           Days after which messages are deleted, counted from when they came into the folder. Folders below follow the one above.
-          0 is never; an empty field is what it shows in grey.
+          0 is never; an empty field is what it shows in grey. These rules are saved by their own button.
         </Text>
       </div>
       <SimpleGrid cols={{ base: 2, sm: 4 }} maw={640}>
@@ -67,16 +69,16 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
       {above.length > 0 && <Text size="sm">Set further up: {above.map(([name, value]) => `${name}: ${inWords(value)}`).join(", ")}.</Text>}
       {folders.map(([name, value], index) => (
         <Group key={index} align="flex-end" wrap="nowrap" maw={640}>
-          <TextInput label="Folder" placeholder="Lists/News" flex={3} value={name} readOnly={readOnly} onChange={(e) => setFolder(index, [e.currentTarget.value, value])} />
+          <TextInput {...staysOnEnter} label="Folder" placeholder="Lists/News" flex={3} value={name} readOnly={readOnly} onChange={(e) => setFolder(index, [e.currentTarget.value, value])} />
           <NumberInput label="Days" flex={1} value={value} readOnly={readOnly} min={0} allowDecimal={false} allowNegative={false} hideControls
-            onChange={(next) => setFolder(index, [name, next])} />
+            {...staysOnEnter} error={value === "" && "0 is never"} onChange={(next) => setFolder(index, [name, next])} />
           {!readOnly && <CloseButton mb={4} aria-label={`Remove the rule for ${name || "this folder"}`} onClick={() => setFolders(folders.filter((_, place) => place !== index))} />}
         </Group>
       ))}
       {!readOnly && (
         <Group>
           <Button variant="default" onClick={() => setFolders([...folders, ["", 90]])}>Add a folder</Button>
-          <Button loading={trial.isPending} onClick={() => { save.reset(); trial.mutate(rules); }}>Preview and save</Button>
+          <Button loading={trial.isPending} disabled={folders.some(([, value]) => value === "")} onClick={() => { save.reset(); trial.mutate(rules); }}>Preview and save</Button>
         </Group>
       )}
       <ProblemAlert error={trial.error} />

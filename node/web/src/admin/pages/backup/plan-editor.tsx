@@ -26,6 +26,7 @@ export function PlanEditor({ before, close }: { before?: Plan; close: () => void
       if (passphrase !== again) throw new Problem(0, "invalid", "The two passphrases are not the same.", "Type both again.", "again");
       // an empty field must not be taken for "keep none"
       if (Object.values(retention).includes("")) throw new Problem(0, "invalid", "Say how many restore points stay.", "0 is for none of that kind.", "retention");
+      if (rehearsal === "") throw new Problem(0, "invalid", "Say how many days lie between rehearsals.", "0 is for only when somebody asks.", "rehearsal_days");
       const body = {
         name, location: place.location, secret: place.secret || null, passphrase: passphrase || null, timetable, paused, rehearsal_days: Number(rehearsal),
         retention: { days: Number(retention.days), weeks: Number(retention.weeks), months: Number(retention.months) },
