@@ -315,6 +315,14 @@ impl TestCluster {
             })
             .with_context(|| format!("the cluster does not become whole:\n{}", self.logs()))?;
         }
+        // A change of the voters that lost its leader half way needs the old voters until it is ended, within ten seconds. No status
+        // shows that, and only a machine that is too busy has it.
+        let is_cut = |line: &str| {
+            line.contains("not done yet") && line.contains("they have everything and can vote")
+        };
+        if self.running().into_iter().any(|number| self.node(number).log().lines().any(is_cut)) {
+            std::thread::sleep(Duration::from_secs(12));
+        }
         Ok(())
     }
 
