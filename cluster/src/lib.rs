@@ -28,7 +28,7 @@ pub const LEVEL: u32 = 12;
 extern crate self as posthouse_cluster;
 
 #[cfg(test)]
-#[path = "../tests/common/mod.rs"]
+#[path = "../tests/it/common/mod.rs"]
 mod common;
 
 pub mod authority;

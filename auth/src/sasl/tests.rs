@@ -1,5 +1,5 @@
 //! Kerberos exchanges without a KDC: what is offered when, and what is refused before and by the library. Good tickets are
-//! in the lab test (`tests/tests/kerberos.rs`).
+//! in the lab test (`tests/tests/it/kerberos.rs`).
 
 use std::sync::Arc;
 

@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used)] // a tool for developers
 
-#[path = "../tests/support/mod.rs"]
+#[path = "../tests/it/support/mod.rs"]
 mod support;
 
 use std::{net::Ipv4Addr, sync::Arc};

@@ -1,0 +1,6 @@
+//! Integration tests. They form one binary, so that the crate is linked only once.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod common;
+mod killed;
+mod node;

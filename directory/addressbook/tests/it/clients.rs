@@ -1,0 +1,185 @@
+//! What mail clients, Macs and printers send, written down from public descriptions of them, and what they must get.
+
+use ldap3::{Scope, SearchEntry};
+use posthouse_directory::{Kind, Person, User};
+
+use crate::support;
+use crate::support::{
+    Book, PASSWORD,
+    profiles::{BASE, SENT},
+    signed_on,
+};
+
+async fn book() -> Book {
+    let book = Book::open().await;
+    let person =
+        Person { given_name: "René".into(), surname: "Côté".into(), ..Person::default() };
+    let user = Kind::User(User { person, ..User::default() });
+    book.put(support::account(book.domain, "rene", "René Côté", user)).await;
+    book
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_client_finds_and_shows_what_it_asks_for() {
+    let book = book().await;
+    let mut ldap = signed_on(&book).await;
+    for sent in SENT {
+        let found = ldap.search(sent.base, sent.scope, sent.filter, sent.attributes).await.unwrap();
+        assert_eq!(found.1.rc, 0, "{}", sent.client);
+        let mut entries: Vec<SearchEntry> =
+            found.0.into_iter().map(SearchEntry::construct).collect();
+        entries.sort_by(|a, b| a.dn.cmp(&b.dn));
+        let names: Vec<&str> = entries.iter().map(|entry| entry.dn.as_str()).collect();
+        let finds = sent.finds.iter().map(|name| name.replace("rené", "rene"));
+        let fits = finds.zip(&names).all(|(want, name)| name.starts_with(&want));
+        assert!(fits && names.len() == sent.finds.len(), "{}: {names:?}", sent.client);
+        for (name, value) in sent.shows {
+            let entry = &entries[0];
+            let shown = entry.attrs.get(*name).and_then(|values| values.first());
+            let photo = entry.bin_attrs.get(*name).map(|_| String::new());
+            assert_eq!(
+                shown.or(photo.as_ref()).map(String::as_str),
+                Some(*value),
+                "{}: {name}",
+                sent.client
+            );
+        }
+        for entry in &entries {
+            let asked =
+                |name: &String| sent.attributes.iter().any(|a| a.eq_ignore_ascii_case(name));
+            assert!(entry.attrs.keys().all(asked), "{}: {entry:?}", sent.client);
+        }
+    }
+}
+
+/// Clients read the root and the schema before anything else.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn root_and_schema_tell_clients_what_there_is() {
+    let book = book().await;
+    let mut ldap = signed_on(&book).await;
+    let wanted = vec![
+        "supportedControl",
+        "supportedExtension",
+        "namingContexts",
+        "subschemaSubentry",
+        "defaultNamingContext",
+        "supportedSASLMechanisms",
+    ];
+    let found = ldap.search("", Scope::Base, "(objectClass=*)", wanted).await.unwrap().0;
+    let root = SearchEntry::construct(found.into_iter().next().unwrap());
+    let controls = &root.attrs["supportedControl"];
+    for oid in [
+        "1.2.840.113556.1.4.319",
+        "1.2.840.113556.1.4.473",
+        "2.16.840.1.113730.3.4.9",
+        "1.2.826.0.1.3344810.2.3",
+    ] {
+        assert!(controls.iter().any(|control| control == oid), "{oid}");
+    }
+    assert!(root.attrs["supportedSASLMechanisms"].iter().any(|name| name == "PLAIN"));
+    let schema = root.attrs["subschemaSubentry"][0].clone();
+    let all = vec!["objectClasses", "attributeTypes", "ldapSyntaxes", "matchingRules"];
+    let found = ldap.search(&schema, Scope::Base, "(objectClass=subschema)", all).await.unwrap().0;
+    let schema = SearchEntry::construct(found.into_iter().next().unwrap());
+    let types = schema.attrs["attributeTypes"].join("\n");
+    let classes = schema.attrs["objectClasses"].join("\n");
+    // whatever a class names is described
+    for class in &schema.attrs["objectClasses"] {
+        let words = class.split_whitespace().map(|word| word.trim_matches(['(', ')']));
+        for word in words.skip_while(|word| !matches!(*word, "MUST" | "MAY")) {
+            let plain = !matches!(word, "" | "$" | "MUST" | "MAY");
+            assert!(!plain || types.contains(&format!("'{word}'")), "{word} of {class}");
+        }
+    }
+    for used in ["caseIgnoreMatch", "telephoneNumberMatch", "distinguishedNameMatch", "UUIDMatch"] {
+        let rules = &schema.attrs["matchingRules"];
+        assert!(rules.iter().any(|rule| rule.contains(&format!("'{used}'"))), "{used}");
+    }
+    for attribute in &schema.attrs["attributeTypes"] {
+        let oid = attribute.split(" SYNTAX ").nth(1).unwrap().split(' ').next().unwrap();
+        let syntaxes = &schema.attrs["ldapSyntaxes"];
+        assert!(syntaxes.iter().any(|syntax| syntax.contains(oid)), "{attribute}");
+    }
+    assert!(classes.contains("'inetOrgPerson'") && classes.contains("'apple-group'"));
+}
+
+/// Names that mail clients were set to before.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn old_base_names_still_find_people() {
+    let book = book().await;
+    let mut ldap = signed_on(&book).await;
+    for (base, scope, filter, count, code) in [
+        ("fn=ContactRoot", Scope::Subtree, "(cn=bob*)", 1, 0),
+        ("FN=contactroot", Scope::OneLevel, "(mail=*)", 6, 0),
+        ("fn=public,fn=ContactRoot", Scope::Subtree, "(cn=bob*)", 1, 0),
+        ("fn=Contacts, fn=public, fn=ContactRoot", Scope::Subtree, "(cn=bob*)", 1, 0),
+        ("fn=public,fn=ContactRoot", Scope::Base, "(objectClass=*)", 1, 0),
+        // nobody has contacts of his own yet
+        ("fn=personal,fn=ContactRoot", Scope::Subtree, "(cn=bob*)", 0, 0),
+        ("cn=anna@example.test,fn=ContactRoot", Scope::Subtree, "(cn=bob*)", 0, 0),
+        ("cn=anna,fn=ContactRoot", Scope::Subtree, "(cn=bob*)", 0, 0),
+        ("fn=Contacts,cn=anna@example.test,fn=ContactRoot", Scope::Subtree, "(cn=*)", 0, 0),
+        // what belongs to others, or to nobody
+        ("cn=bob@example.test,fn=ContactRoot", Scope::Subtree, "(cn=*)", 0, 32),
+        ("cn=nobody,fn=ContactRoot", Scope::Subtree, "(cn=*)", 0, 32),
+        ("fn=Secret,fn=public,fn=ContactRoot", Scope::Subtree, "(cn=*)", 0, 32),
+        ("fn=hidden,fn=ContactRoot", Scope::Subtree, "(cn=*)", 0, 32),
+    ] {
+        let found = ldap.search(base, scope, filter, vec!["cn"]).await.unwrap();
+        assert_eq!((found.0.len(), found.1.rc), (count, code), "{base} {filter}");
+        let hidden =
+            found.0.into_iter().map(SearchEntry::construct).any(|e| e.dn.contains("hidden"));
+        assert!(!hidden, "{base}");
+    }
+}
+
+/// Attack A21: what a password lets see is what the guide says, and without one nothing.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn secrets_are_in_no_answer_whatever_is_asked() {
+    let book = book().await;
+    let mut ldap = signed_on(&book).await;
+    let everything = vec![
+        "*",
+        "+",
+        "userPassword",
+        "description",
+        "jpegPhoto",
+        "memberUid",
+        "member",
+        "memberOf",
+        "apple-group-memberguid",
+        "ntHash",
+        "unicodePwd",
+        "sambaNTPassword",
+    ];
+    for base in ["", BASE, "fn=ContactRoot", "cn=schema", "ou=people,dc=example,dc=test"] {
+        let search = ldap.search(base, Scope::Subtree, "(objectClass=*)", everything.clone());
+        let text = format!(
+            "{:?}",
+            search.await.unwrap().0.into_iter().map(SearchEntry::construct).collect::<Vec<_>>()
+        );
+        for secret in [
+            "argon2",
+            "secret remark",
+            "Hidden Person",
+            "Gone Person",
+            "uid=hidden",
+            "uid=gone",
+            PASSWORD,
+        ] {
+            assert!(!text.contains(secret), "{secret} below {base:?}");
+        }
+    }
+    for filter in [
+        "(userPassword=*)",
+        "(userPassword=a*)",
+        "(description=secret*)",
+        "(cn=Hidden*)",
+        "(uid=hidden)",
+        "(mail=hidden@example.test)",
+        "(member=uid=hidden,ou=people,dc=example,dc=test)",
+    ] {
+        let found = ldap.search("", Scope::Subtree, filter, vec!["*"]).await.unwrap();
+        assert_eq!((found.0.len(), found.1.rc), (0, 0), "{filter}");
+    }
+}

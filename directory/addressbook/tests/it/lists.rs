@@ -1,0 +1,290 @@
+//! Sorting, list views, matched values, ranges and limits as a client sees them.
+
+use ldap3::{Ldap, ResultEntry, Scope, SearchEntry, controls::RawControl};
+use posthouse_directory::{Kind, Person, ResourceInfo, ResourceKind, User, key};
+
+use crate::support;
+use crate::support::{Book, element, integer, signed_on, signed_on_as};
+
+const BASE: &str = "dc=example,dc=test";
+const PAGED: &str = "1.2.840.113556.1.4.319";
+const SORT: &str = "1.2.840.113556.1.4.473";
+const VIEW: &str = "2.16.840.1.113730.3.4.9";
+const VIEW_RESULT: &str = "2.16.840.1.113730.3.4.10";
+const MATCHED_VALUES: &str = "1.2.826.0.1.3344810.2.3";
+
+fn control(oid: &str, value: Vec<u8>) -> RawControl {
+    RawControl { ctype: oid.into(), crit: true, val: Some(value) }
+}
+
+/// Sorts by one attribute, perhaps by a rule, perhaps backwards.
+fn sort(attribute: &str, rule: &str, reverse: bool) -> RawControl {
+    let mut key = element(0x04, attribute.as_bytes());
+    if !rule.is_empty() {
+        key.extend(element(0x80, rule.as_bytes()));
+    }
+    if reverse {
+        key.extend(element(0x81, &[0xFF]));
+    }
+    control(SORT, element(0x30, &element(0x30, &key)))
+}
+
+fn view(before: u8, after: u8, target: Vec<u8>) -> RawControl {
+    control(VIEW, element(0x30, &[integer(before), integer(after), target].concat()))
+}
+
+fn offset(offset: u8, count: u8) -> Vec<u8> {
+    element(0xA0, &[integer(offset), integer(count)].concat())
+}
+
+/// Display names, the result code, and the value of the control of that OID in the result.
+async fn search(
+    ldap: &mut Ldap,
+    filter: &str,
+    controls: Vec<RawControl>,
+    wanted: &str,
+) -> (Vec<String>, u32, Vec<u8>) {
+    let search = ldap.with_controls(controls);
+    let found = search.search(BASE, Scope::Subtree, filter, vec!["cn"]).await.unwrap();
+    let name = |entry: ResultEntry| SearchEntry::construct(entry).attrs["cn"][0].clone();
+    let raw = found.1.ctrls.iter().map(|control| &control.1);
+    let value = raw.filter(|raw| raw.ctype == wanted).find_map(|raw| raw.val.clone());
+    (found.0.into_iter().map(name).collect(), found.1.rc, value.unwrap_or_default())
+}
+
+async fn add(book: &Book, names: &[&str]) {
+    for shown in names {
+        let person = Person { title: "listed".into(), ..Person::default() };
+        let user = Kind::User(User { person, ..User::default() });
+        let name = posthouse_directory::fresh_id().to_string();
+        book.put(support::account(book.domain, &name, shown, user)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn names_are_sorted_by_language() {
+    let book = Book::open().await;
+    add(&book, &["Zorn", "Ärger", "adam", "Öhman", "Albert", "Ole"]).await;
+    let mut ldap = signed_on(&book).await;
+    let common = "adam Albert Ärger Öhman Ole Zorn";
+    let swedish = "adam Albert Ole Zorn Ärger Öhman";
+    let backwards = "Zorn Ole Öhman Ärger Albert adam";
+    for (setting, key, want) in [
+        ("", sort("cn", "", false), common),
+        ("", sort("CN", "caseIgnoreOrderingMatch", true), backwards),
+        ("", sort("cn", "1.2.840.113556.1.4.1594", false), swedish),
+        ("", sort("displayName", "sv", false), swedish),
+        ("sv", sort("cn", "", false), swedish),
+        ("sv", sort("cn", "1.2.840.113556.1.4.1499", false), common),
+        ("not a language", sort("cn", "", false), common),
+    ] {
+        book.set(key::LDAP_SORT_LANGUAGE, &format!("{setting:?}")).await;
+        let (names, code, _) = search(&mut ldap, "(title=listed)", vec![key.clone()], "").await;
+        assert_eq!((names.join(" "), code), (want.to_owned(), 0), "{setting} {key:?}");
+    }
+    // what cannot be sorted by is refused if the client insists, and else passed over, and said
+    for (attribute, rule, code) in
+        [("shoeSize", "", 16), ("cn", "1.2.3.4", 18), ("mobile", "sv", 18), ("member", "", 18)]
+    {
+        let mut key = sort(attribute, rule, false);
+        let result = "1.2.840.113556.1.4.474";
+        let (names, rc, value) =
+            search(&mut ldap, "(title=listed)", vec![key.clone()], result).await;
+        assert_eq!((names.len(), rc, value[4]), (0, 12, code), "{attribute} {rule}");
+        key.crit = false;
+        let (names, rc, value) = search(&mut ldap, "(title=listed)", vec![key], result).await;
+        assert_eq!((names.len(), rc, value[4]), (6, 0, code), "{attribute} {rule}");
+    }
+}
+
+/// How Outlook scrolls in an address book, and jumps to what is typed.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_list_is_scrolled_and_jumped_in() {
+    let book = Book::open().await;
+    let names = ["Adam", "Berta", "Cäsar", "Dora", "Emil", "Friedrich", "Gustav", "Heinrich"];
+    add(&book, &names).await;
+    let mut ldap = signed_on(&book).await;
+    let value = |text: &str| element(0x81, text.as_bytes());
+    for (what, target, names, place) in [
+        ("the beginning", view(0, 2, offset(1, 0)), "Adam Berta Cäsar", 1),
+        ("the middle", view(1, 1, offset(4, 8)), "Cäsar Dora Emil", 4),
+        ("the end", view(2, 9, offset(8, 8)), "Friedrich Gustav Heinrich", 8),
+        ("a guess of 100", view(0, 0, offset(50, 100)), "Dora", 4),
+        ("beyond the end", view(1, 0, offset(99, 0)), "Heinrich", 9),
+        ("typed e", view(0, 1, value("e")), "Emil Friedrich", 5),
+        ("typed CASAR", view(1, 0, value("CÄSAR")), "Berta Cäsar", 3),
+        ("typed z", view(1, 3, value("z")), "Heinrich", 9),
+    ] {
+        let controls = vec![sort("cn", "", false), target];
+        let found = search(&mut ldap, "(title=listed)", controls, VIEW_RESULT).await;
+        let result = element(0x30, &[integer(place), integer(8), element(0x0A, &[0])].concat());
+        assert_eq!(found, (names.split(' ').map(str::to_owned).collect(), 0, result), "{what}");
+    }
+    // backwards the first that is not before "e" is Emil too, but from the other side
+    let controls = vec![sort("cn", "", true), view(0, 1, value("e"))];
+    let (names, ..) = search(&mut ldap, "(title=listed)", controls, "").await;
+    assert_eq!(names.join(" "), "Dora Cäsar");
+
+    for (what, controls, result) in [
+        ("no sort control", vec![view(0, 1, offset(1, 0))], 60),
+        ("position 0", vec![sort("cn", "", false), view(0, 1, offset(0, 0))], 61),
+        ("no such attribute", vec![sort("x", "", false), view(0, 1, offset(1, 0))], 18),
+    ] {
+        let (names, code, value) = search(&mut ldap, "(cn=*)", controls, VIEW_RESULT).await;
+        assert_eq!((names.len(), code, value.last()), (0, 76, Some(&result)), "{what}");
+    }
+    // somebody comes and somebody goes: the list that was kept is not shown any more
+    add(&book, &["Anton"]).await;
+    let controls = vec![sort("cn", "", false), view(0, 1, offset(1, 0))];
+    let (names, ..) = search(&mut ldap, "(title=listed)", controls, "").await;
+    assert_eq!(names.join(" "), "Adam Anton");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn lists_give_way_to_pages_and_one_user_leaves_room_for_others() {
+    let book = Book::with(|context| context.with_room(40)).await;
+    let names: Vec<String> = (0..38).map(|number| format!("P{number}")).collect();
+    add(&book, &names.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let password = Some(book.authenticator.hash_password(support::PASSWORD).await);
+    let user = Kind::User(User { password, ..User::default() });
+    book.put(support::account(book.domain, "carl", "Carl", user)).await;
+    let (mut anna, mut again) = (signed_on(&book).await, signed_on(&book).await);
+    let mut carl = signed_on_as(&book, "carl").await;
+    let controls = vec![sort("cn", "", false), view(0, 1, offset(1, 0))];
+    assert_eq!(search(&mut anna, "(title=listed)", controls, "").await.1, 0);
+    // a rest of 4, which is nearly the share of one user; beside the list there is no room for it
+    let cookie = element(0x04, b"");
+    let page = control(PAGED, element(0x30, &[integer(34), cookie].concat()));
+    for (who, ldap, want) in
+        [("anna", &mut anna, 0), ("anna again", &mut again, 51), ("carl", &mut carl, 0)]
+    {
+        let (_, code, _) = search(ldap, "(title=listed)", vec![page.clone()], "").await;
+        assert_eq!(code, want, "{who}");
+    }
+    drop(anna);
+    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(10);
+    while search(&mut again, "(title=listed)", vec![page.clone()], "").await.1 != 0 {
+        assert!(std::time::Instant::now() < deadline, "what a connection had is free after it");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_matched_values_are_shown_where_asked() {
+    let book = Book::open().await;
+    let mut ldap = signed_on(&book).await;
+    let equality = |name: &str, value: &str| {
+        let parts = [element(0x04, name.as_bytes()), element(0x04, value.as_bytes())];
+        element(0xA3, &parts.concat())
+    };
+    let bob = "uid=bob,ou=people,dc=example,dc=test";
+    for (what, filter, items, attribute, want) in [
+        ("mail", "(uid=anna)", equality("mail", "anna@example.test"), "mail", "anna@example.test"),
+        ("another", "(uid=anna)", equality("sn", "x"), "mail", ""),
+        ("present", "(uid=bob)", element(0x87, b"mail"), "mail", "bob@example.test"),
+        ("member", "(cn=the team)", equality("member", bob), "member", bob),
+        ("memberUid", "(cn=the team)", equality("memberUid", "bob"), "memberUid", "bob"),
+    ] {
+        let controls = vec![control(MATCHED_VALUES, element(0x30, &items))];
+        let search = ldap.with_controls(controls);
+        let found =
+            search.search(BASE, Scope::Subtree, filter, vec![attribute, "cn"]).await.unwrap();
+        let entry = SearchEntry::construct(found.0.into_iter().next().unwrap());
+        let values = entry.attrs.get(attribute).cloned().unwrap_or_default();
+        assert_eq!((values.join(" "), found.1.rc), (want.to_owned(), 0), "{what}");
+        assert!(!entry.attrs.contains_key("cn"), "{what}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_of_large_groups_come_in_ranges() {
+    let book = Book::open().await;
+    let mut changes = Vec::new();
+    let mut members = Vec::new();
+    for n in 0..5_003 {
+        let user = Kind::User(User::default());
+        let account = support::account(book.domain, &format!("m{n}"), "Member", user);
+        members.push(account.id);
+        changes.push(posthouse_directory::Change::PutAccount(Box::new(account)));
+    }
+    let group = posthouse_directory::GroupInfo { members, ..Default::default() };
+    let group = support::account(book.domain, "everybody", "Everybody", Kind::Group(group));
+    changes.push(posthouse_directory::Change::PutAccount(Box::new(group)));
+    for some in changes.chunks(500) {
+        let all = posthouse_directory::Change::All(some.to_vec());
+        book.directory.change(support::actor(), all).await.unwrap();
+    }
+    let mut ldap = signed_on(&book).await;
+    let mut get = async |attribute: &str| {
+        let base = "cn=everybody,ou=groups,dc=example,dc=test";
+        let found = ldap.search(base, Scope::Base, "(cn=*)", vec![attribute]).await.unwrap().0;
+        let entry = SearchEntry::construct(found.into_iter().next().unwrap());
+        entry.attrs.into_iter().map(|(name, values)| (name, values.len())).next()
+    };
+    assert_eq!(get("member").await, Some(("member;range=0-4999".into(), 5_000)));
+    assert_eq!(get("member;range=5000-*").await, Some(("member;range=5000-*".into(), 3)));
+    assert_eq!(
+        get("memberUid;range=4999-5000").await,
+        Some(("memberUid;range=4999-5000".into(), 2))
+    );
+    assert_eq!(get("member;range=9000-*").await, None);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_user_has_so_much_and_others_are_not_affected() {
+    let book = Book::open().await;
+    add(&book, &["A", "B", "C", "D", "E"]).await;
+    book.set(key::LDAP_USER_ENTRIES, "8").await;
+    let mut ldap = signed_on(&book).await;
+    let mut other = signed_on(&book).await;
+    let filter = "(title=listed)";
+    assert_eq!(search(&mut ldap, filter, vec![], "").await.0.len(), 5);
+    let (names, code, _) = search(&mut other, filter, vec![], "").await;
+    assert_eq!((names.len(), code), (3, 11), "the same user on another connection");
+    let (names, code, _) = search(&mut ldap, "(uid=bob)", vec![], "").await;
+    assert_eq!((names.len(), code), (0, 11));
+    let compared = ldap.compare("uid=bob,ou=people,dc=example,dc=test", "cn", "x").await.unwrap();
+    assert_eq!(compared.0.rc, 11);
+    let root = ldap.search("", Scope::Base, "(objectClass=*)", vec!["*"]).await.unwrap();
+    assert_eq!(root.1.rc, 11, "whoever is signed on is counted everywhere");
+
+    book.set(key::LDAP_USER_ENTRIES, "0").await;
+    book.set(key::LDAP_USER_SEARCHES, "8").await;
+    let mut codes = Vec::new();
+    for _ in 0..8 {
+        codes.push(search(&mut ldap, "(uid=bob)", vec![], "").await.1);
+    }
+    assert_eq!((codes.first(), codes.last()), (Some(&0), Some(&11)), "{codes:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rooms_and_things_are_shown_beside_people() {
+    let book = Book::open().await;
+    let resource = |kind, place: &str| {
+        Kind::Resource(ResourceInfo { kind, place: place.into(), ..ResourceInfo::default() })
+    };
+    let room = resource(ResourceKind::Room, "2nd floor");
+    book.put(support::account(book.domain, "aquarium", "The Aquarium", room)).await;
+    let van = resource(ResourceKind::Equipment, "garage");
+    book.put(support::account(book.domain, "van", "Van", van)).await;
+    let mut hidden =
+        support::account(book.domain, "lair", "Lair", resource(ResourceKind::Room, ""));
+    hidden.published = false;
+    book.put(hidden).await;
+    let mut ldap = signed_on(&book).await;
+    for (base, filter, want) in [
+        ("", "(objectClass=room)", "The Aquarium"),
+        ("ou=resources,dc=example,dc=test", "(cn=*)", "The Aquarium Van"),
+        ("ou=people,dc=example,dc=test", "(cn=van)", ""),
+        ("", "(cn=*quari*)", "The Aquarium"),
+        ("", "(&(objectClass=device)(physicalDeliveryOfficeName=garage))", "Van"),
+        ("cn=van,ou=resources,dc=example,dc=test", "(objectClass=*)", "Van"),
+        ("", "(cn=lair)", ""),
+    ] {
+        let found = ldap.search(base, Scope::Subtree, filter, vec!["displayName"]).await.unwrap().0;
+        let entries = found.into_iter().map(SearchEntry::construct);
+        let mut names: Vec<String> =
+            entries.filter_map(|entry| entry.attrs.get("displayName")?.first().cloned()).collect();
+        names.sort();
+        assert_eq!(names.join(" "), want, "{base} {filter}");
+    }
+}

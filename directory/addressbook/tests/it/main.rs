@@ -1,0 +1,10 @@
+//! Integration tests. They form one binary, so that the crate is linked only once.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod attacks;
+mod clients;
+mod devices;
+mod lists;
+mod openldap;
+mod search;
+mod support;

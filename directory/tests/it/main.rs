@@ -1,0 +1,5 @@
+//! Integration tests. They form one binary, so that the crate is linked only once.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod cluster;
+mod directory;

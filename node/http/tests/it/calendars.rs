@@ -1,0 +1,222 @@
+//! Calendars and address books of users: sharing, import, export.
+
+use posthouse_directory::{Change, Rights};
+use serde_json::{Value, json};
+
+use crate::support::{Answer, Client, TestNode};
+
+async fn send(client: &mut Client, method: &str, path: &str, body: Value, status: u16) -> Value {
+    let body = (!body.is_null()).then_some(body);
+    let answer = client.send(method, &format!("/api/v1/{path}"), body).await;
+    assert_eq!(answer.status.as_u16(), status, "{method} {path}: {}", answer.text());
+    if answer.body.is_empty() { Value::Null } else { answer.json() }
+}
+
+async fn get(client: &mut Client, path: &str) -> Answer {
+    client.send("GET", &format!("/api/v1/{path}"), None).await
+}
+
+/// Path of the caller's folder of a kind.
+async fn own(client: &mut Client, kind: &str) -> String {
+    let all = send(client, "GET", "session/calendars", Value::Null, 200).await;
+    let one = all["items"].as_array().unwrap().iter().find(|one| one["kind"] == kind).unwrap();
+    format!("session/calendars/{}", one["id"].as_str().unwrap())
+}
+
+async fn import(client: &mut Client, path: &str, file: &str) -> Value {
+    let answer = client.send_file("POST", &format!("/api/v1/{path}/import"), file.as_bytes()).await;
+    assert_eq!(answer.status.as_u16(), 200, "{}", answer.text());
+    answer.json()
+}
+
+fn counts(found: &Value) -> [u64; 5] {
+    ["new", "changed", "same", "refused", "left"].map(|key| found[key].as_u64().unwrap())
+}
+
+async fn started() -> (TestNode, Client, Client) {
+    let node = TestNode::start().await;
+    for name in ["anna", "berta"] {
+        node.user(name, Rights::None, node.domain).await;
+    }
+    let (anna, berta) = (node.signed_on("anna").await, node.signed_on("berta").await);
+    (node, anna, berta)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_calendar_is_made_named_shared_and_removed() {
+    let (node, mut anna, mut berta) = started().await;
+    let all = send(&mut anna, "GET", "session/calendars", Value::Null, 200).await;
+    let kinds: Vec<&str> =
+        all["items"].as_array().unwrap().iter().map(|one| one["kind"].as_str().unwrap()).collect();
+    for usual in ["calendar", "tasks", "contacts"] {
+        assert!(kinds.contains(&usual), "{kinds:?}");
+    }
+    let wanted = json!({"name": "Work", "kind": "calendar"});
+    let made = send(&mut anna, "POST", "session/calendars", wanted, 201).await;
+    assert!(made["address"].as_str().unwrap().starts_with("https://mail.example.test/dav/cal/"));
+    let path = format!("session/calendars/{}", made["id"].as_str().unwrap());
+    send(&mut anna, "PUT", &path, json!({"name": " "}), 422).await;
+    let named = send(&mut anna, "PUT", &path, json!({"name": "Trips"}), 200).await;
+    assert_eq!((&named["name"], &named["address"]), (&json!("Trips"), &made["address"]));
+
+    let shares = format!("{path}/shares").replace("/calendars/", "/folders/");
+    for (who, why) in
+        [("anna@example.test", "own"), ("anna", "own"), ("nobody@example.test", "nobody called")]
+    {
+        let body = json!({"who": who, "access": "read"});
+        let refused = send(&mut anna, "POST", &shares, body, 422).await;
+        assert!(refused["message"].as_str().unwrap().contains(why), "{who}: {refused}");
+    }
+    for (who, access) in [("berta@example.test", "read"), ("berta Example", "write")] {
+        let body = json!({"who": who, "access": access});
+        let shared = send(&mut anna, "POST", &shares, body, 200).await;
+        assert_eq!(shared[0]["access"], access);
+        assert_eq!(shared.as_array().unwrap().len(), 1, "{shared}");
+    }
+    let seen = send(&mut berta, "GET", "session/calendars", Value::Null, 200).await;
+    let other = &seen["others"][0];
+    assert_eq!(
+        (&other["name"], &other["access"], &other["owner"]["mail"]),
+        (&json!("Trips"), &json!("write"), &json!("anna@example.test"))
+    );
+    let end = format!("/shared-{}/", made["id"].as_str().unwrap());
+    assert!(other["address"].as_str().unwrap().ends_with(&end), "{other}");
+    // what is shared is not hers: it is neither renamed nor given away by these operations
+    send(&mut berta, "PUT", &path, json!({"name": "Mine"}), 404).await;
+
+    let who = send(&mut anna, "GET", "session/calendars", Value::Null, 200).await;
+    let items = who["items"].as_array().unwrap();
+    let one = items.iter().find(|one| one["id"] == made["id"]).unwrap();
+    let share = format!("{shares}/{}", one["shares"][0]["who"]["id"].as_str().unwrap());
+    send(&mut anna, "DELETE", &share, Value::Null, 204).await;
+    send(&mut anna, "DELETE", &share, Value::Null, 404).await;
+    send(&mut anna, "POST", &shares, json!({"who": "berta", "access": "own"}), 200).await;
+    send(&mut anna, "DELETE", &path, Value::Null, 204).await;
+    let seen = send(&mut berta, "GET", "session/calendars", Value::Null, 200).await;
+    assert_eq!(seen["others"], json!([]));
+    let owner = node.context.directory.login("anna").unwrap().id;
+    assert_eq!(node.context.directory.shares_of(owner), []);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn whom_the_address_book_hides_is_not_found_by_sharing() {
+    let (node, mut anna, _) = started().await;
+    let hidden = node.user("carla", Rights::None, node.domain).await;
+    let mut account = node.context.directory.account(hidden).unwrap().as_ref().clone();
+    account.published = false;
+    node.change(Change::PutAccount(Box::new(account))).await;
+    let shares =
+        format!("{}/shares", own(&mut anna, "contacts").await).replace("/calendars/", "/folders/");
+    let ask = |who: &str| json!({"who": who, "access": "read"});
+    let hidden = send(&mut anna, "POST", &shares, ask("carla@example.test"), 422).await;
+    let missing = send(&mut anna, "POST", &shares, ask("clara@example.test"), 422).await;
+    assert_eq!(hidden.to_string().replace("carla", "clara"), missing.to_string());
+}
+
+fn event(uid: &str, changed: u32, subject: &str) -> String {
+    format!(
+        "BEGIN:VEVENT\r\nUID:{uid}\r\nDTSTAMP:20260101T000000Z\r\nLAST-MODIFIED:202601{changed:02}T000000Z\r\n\
+         DTSTART:20260601T100000Z\r\nSUMMARY:{subject}\r\nORGANIZER:mailto:anna@example.test\r\n\
+         ATTENDEE:mailto:guest@far.test\r\nEND:VEVENT\r\n"
+    )
+}
+
+fn calendar(parts: &[String]) -> String {
+    format!("BEGIN:VCALENDAR\r\nVERSION:2.0\r\n{}END:VCALENDAR\r\n", parts.concat())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_calendar_file_comes_in_again_and_again_and_invites_nobody() {
+    let (node, mut anna, _) = started().await;
+    let path = own(&mut anna, "calendar").await;
+    let task = "BEGIN:VTODO\r\nUID:t\r\nSUMMARY:Buy milk\r\nEND:VTODO\r\n".to_owned();
+    let file = calendar(&[event("1", 2, "One"), event("2", 2, "Two"), task]);
+    let found = import(&mut anna, &path, &file).await;
+    assert_eq!(counts(&found), [2, 0, 0, 1, 0], "{found}");
+    assert_eq!(found["reasons"][0]["what"], "Buy milk");
+    assert!(found["reasons"][0]["why"].as_str().unwrap().contains("list of tasks"), "{found}");
+    assert_eq!(counts(&import(&mut anna, &path, &file).await), [0, 0, 2, 1, 0]);
+    let file = calendar(&[event("1", 1, "Older"), event("2", 3, "Newer"), event("3", 1, "Three")]);
+    assert_eq!(counts(&import(&mut anna, &path, &file).await), [1, 1, 1, 0, 0]);
+    let waiting = node.command_line().send("GET", "/api/v1/queue", None).await;
+    assert!(!waiting.text().contains("far.test"), "{}", waiting.text());
+
+    let file = get(&mut anna, &format!("{path}/export")).await;
+    assert!(file.header("content-type").starts_with("text/calendar"));
+    let text = file.text();
+    for (subject, is_there) in
+        [("One", true), ("Older", false), ("Two", false), ("Newer", true), ("Three", true)]
+    {
+        assert_eq!(text.contains(&format!("SUMMARY:{subject}\r\n")), is_there, "{subject}: {text}");
+    }
+    assert_eq!(counts(&import(&mut anna, &path, &text).await), [0, 0, 3, 0, 0]);
+
+    let contacts = own(&mut anna, "contacts").await;
+    for (path, file) in [(&path, "BEGIN:VCARD\nFN:A\nEND:VCARD\n"), (&contacts, text.as_str())] {
+        let path = format!("/api/v1/{path}/import");
+        let answer = anna.send_file("POST", &path, file.as_bytes()).await;
+        assert_eq!(answer.status.as_u16(), 422, "{}", answer.text());
+        assert!(answer.text().contains(".vcf"), "{}", answer.text());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_file_is_the_same_however_its_letters_were_saved() {
+    let (_node, mut anna, _) = started().await;
+    let card = "BEGIN:VCARD\r\nVERSION:3.0\r\nFN:Jörg Müller\r\nEND:VCARD\r\n".to_owned();
+    for (kind, file) in
+        [("calendar", calendar(&[event("1", 2, "Jörg Müller")])), ("contacts", card)]
+    {
+        let path = own(&mut anna, kind).await;
+        let windows: Vec<u8> = file.chars().map(|letter| u8::try_from(letter).unwrap()).collect();
+        let wide = format!("\u{feff}{file}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for (bytes, wanted) in [(windows, [1, 0, 0, 0, 0]), (wide, [0, 0, 1, 0, 0])] {
+            let answer = anna.send_file("POST", &format!("/api/v1/{path}/import"), &bytes).await;
+            assert_eq!(counts(&answer.json()), wanted, "{}", answer.text());
+        }
+        assert!(
+            get(&mut anna, &format!("{path}/export")).await.text().contains(":Jörg Müller\r\n")
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn contacts_without_a_uid_do_not_double() {
+    let (_node, mut anna, _) = started().await;
+    let path = own(&mut anna, "contacts").await;
+    let cards: String = (0..1500)
+        .map(|n| format!("BEGIN:VCARD\r\nVERSION:3.0\r\nFN:Person {n}\r\nEND:VCARD\r\n"))
+        .collect();
+    assert_eq!(counts(&import(&mut anna, &path, &cards).await), [1500, 0, 0, 0, 0]);
+    assert_eq!(counts(&import(&mut anna, &path, &cards).await), [0, 0, 1500, 0, 0]);
+    let file = get(&mut anna, &format!("{path}/export")).await;
+    assert_eq!(file.text().matches("BEGIN:VCARD\r\n").count(), 1500);
+    let many = "BEGIN:VCARD\nEND:VCARD\n".repeat(20_001);
+    let answer = anna.send_file("POST", &format!("/api/v1/{path}/import"), many.as_bytes()).await;
+    assert_eq!(answer.status.as_u16(), 422, "{}", answer.text());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_an_administrator_does_with_calendars_of_others_is_written_down() {
+    let (node, mut anna, _) = started().await;
+    let other = node.domain("other.test").await;
+    node.user("there", Rights::OwnDomain, other).await;
+    let mut stranger = node.signed_on("there@other.test").await;
+    let mut admin = node.command_line();
+    let me = send(&mut anna, "GET", "session", Value::Null, 200).await;
+    let home = format!("users/{}/calendars", me["id"].as_str().unwrap());
+    let made = json!({"name": "Plans", "kind": "notes"});
+    let made = send(&mut admin, "POST", &home, made, 201).await;
+    let path = format!("{home}/{}", made["id"].as_str().unwrap());
+    let file = get(&mut admin, &format!("{path}/export")).await;
+    assert_eq!(file.status.as_u16(), 200, "{}", file.text());
+    let log = get(&mut admin, "audit").await.text();
+    for line in ["made the notebook Plans", "exported Plans"] {
+        assert!(log.contains(&format!("folders of anna@example.test: {line}")), "{line}: {log}");
+    }
+    for path in [home.clone(), format!("{path}/export")] {
+        assert_eq!(get(&mut stranger, &path).await.status.as_u16(), 404);
+        assert_eq!(get(&mut anna, &path).await.status.as_u16(), 403);
+    }
+    assert_eq!(get(&mut admin, "session/calendars").await.status.as_u16(), 403);
+}

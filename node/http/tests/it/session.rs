@@ -1,0 +1,417 @@
+//! Signing on and off over HTTP, and the headers of every answer.
+
+use axum::{
+    body::Body,
+    http::{Request, StatusCode, Version},
+};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use posthouse_auth::TlsFacts;
+use posthouse_directory::Rights;
+use posthouse_http::Peer;
+use serde_json::json;
+use tower::ServiceExt;
+
+use crate::support::{PASSWORD, TestNode};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unknown_user_and_wrong_password_get_the_same_answer() {
+    let node = TestNode::start().await;
+    node.user("admin", Rights::Full, node.domain).await;
+    let mut answers = Vec::new();
+    for (name, password) in [("admin", "wrong"), ("nobody", "wrong"), ("admin", "x")] {
+        let mut client = node.client();
+        let body = json!({"name": name, "password": password});
+        let answer = client.send("POST", "/api/v1/session", Some(body)).await;
+        assert!(client.cookie.is_none());
+        answers.push((answer.status, answer.text()));
+    }
+    assert_eq!(answers[0].0, StatusCode::UNAUTHORIZED);
+    assert!(answers.iter().all(|answer| *answer == answers[0]), "{answers:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_sign_on_makes_a_new_session_and_ends_the_one_before() {
+    let node = TestNode::start().await;
+    node.user("admin", Rights::Full, node.domain).await;
+    let mut client = node.client();
+    client.cookie = Some("__Host-posthouse=chosen-by-somebody-else".to_owned());
+    let body = json!({"name": "admin", "password": PASSWORD});
+    let answer = client.send("POST", "/api/v1/session", Some(body.clone())).await;
+    let cookie = answer.header("set-cookie").to_owned();
+    for part in ["__Host-posthouse=", "; Path=/", "; Secure", "; HttpOnly", "; SameSite=Strict"] {
+        assert!(cookie.contains(part), "{cookie}");
+    }
+    assert!(!cookie.contains("chosen-by-somebody-else"));
+    let mut first = client.clone();
+    client.send("POST", "/api/v1/session", Some(body)).await;
+    assert_eq!(first.get("/api/v1/session").await.status, StatusCode::UNAUTHORIZED);
+    let mut copy = client.clone();
+    assert_eq!(client.send("DELETE", "/api/v1/session", None).await.status, StatusCode::NO_CONTENT);
+    assert_eq!(copy.get("/api/v1/session").await.status, StatusCode::UNAUTHORIZED);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn who_must_change_the_password_does_it_while_signing_on() {
+    let node = TestNode::start().await;
+    node.user("admin", Rights::Full, node.domain).await;
+    let mut admin = node.signed_on("admin").await;
+    let user = json!({"name": "anna", "password": PASSWORD, "must_change_password": true});
+    let anna = admin.send("POST", "/api/v1/users", Some(user)).await.json();
+    assert_eq!(anna["must_change_password"], true, "{anna}");
+    let path = format!("/api/v1/users/{}", anna["id"].as_str().unwrap());
+
+    let mut client = node.client();
+    for (password, new, status, code) in [
+        ("wrong", "", 401, "sign_on_failed"),
+        (PASSWORD, "", 401, "password_expired"),
+        ("wrong", "another pass 99", 401, "sign_on_failed"),
+        (PASSWORD, "short", 422, "invalid"),
+        (PASSWORD, PASSWORD, 422, "invalid"),
+    ] {
+        let body = json!({"name": "anna", "password": password, "new_password": new});
+        let answer = client.send("POST", "/api/v1/session", Some(body)).await;
+        assert_eq!(answer.status, status, "{password} {new}: {}", answer.text());
+        assert_eq!(answer.json()["code"], code, "{password} {new}");
+        assert!(client.cookie.is_none(), "there is no session before");
+    }
+    let body = json!({"name": "anna", "password": PASSWORD, "new_password": "another pass 99"});
+    let answer = client.send("POST", "/api/v1/session", Some(body)).await;
+    assert_eq!(answer.status, StatusCode::OK, "{}", answer.text());
+    assert_eq!(answer.json()["can_change_password"], true);
+    let own = client.get("/api/v1/session/password").await.json();
+    assert_eq!((&own["can_change"], &own["in_directory"]), (&json!(true), &json!(false)), "{own}");
+    assert!(own["changed"].as_u64().is_some(), "{own}");
+    assert_eq!(admin.get(&path).await.json()["must_change_password"], false);
+
+    // an administrator asks for another one, or gives one that is for the first sign-on only
+    let ask = format!("{path}/must-change-password");
+    let asked = admin.send("PUT", &ask, Some(json!({"must_change": true}))).await;
+    assert_eq!(asked.status, StatusCode::NO_CONTENT);
+    assert_eq!(admin.get(&path).await.json()["must_change_password"], true);
+    let body = json!({"password": "from the office", "must_change": true});
+    let set = admin.send("PUT", &format!("{path}/password"), Some(body)).await;
+    assert_eq!(set.status, StatusCode::NO_CONTENT);
+    let body = json!({"name": "anna", "password": "from the office"});
+    let answer = client.send("POST", "/api/v1/session", Some(body)).await;
+    assert_eq!(answer.json()["code"], "password_expired");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn settings_say_what_new_passwords_are_like_wherever_they_are_set() {
+    let node = TestNode::start().await;
+    node.user("admin", Rights::Full, node.domain).await;
+    let mut admin = node.signed_on("admin").await;
+    for (name, value) in [("auth.password.min_length", 14), ("auth.password.classes", 3)] {
+        let path = format!("/api/v1/settings/{name}");
+        let answer = admin.send("PUT", &path, Some(json!({"value": value}))).await;
+        assert!(answer.status.is_success(), "{}", answer.text());
+    }
+    let me = admin.get("/api/v1/session").await.json()["id"].as_str().unwrap().to_owned();
+    for (new, taken) in [
+        ("Short one 1", false),
+        ("only small letters", false),
+        ("Long enough 7", false),
+        ("Long enough, too 7", true),
+    ] {
+        let table = format!("Name,Password\nimported,{}\n", new.replace(',', ""));
+        let import = json!({"text": table});
+        let report = admin.send("POST", "/api/v1/users/import", Some(import)).await.json();
+        assert_eq!(report["rows"][0]["state"] == "new", taken, "{new}: {report}");
+        for (method, path, body) in [
+            ("PUT", "/api/v1/session/password".to_owned(), json!({"old": PASSWORD, "new": new})),
+            ("POST", "/api/v1/users".to_owned(), json!({"name": "berta", "password": new})),
+            ("PUT", format!("/api/v1/users/{me}/password"), json!({"password": new})),
+        ] {
+            let answer = admin.send(method, &path, Some(body)).await;
+            assert_eq!(answer.status.is_success(), taken, "{path} {new}: {}", answer.text());
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_exported_table_has_members_as_they_were_imported() {
+    let node = TestNode::start().await;
+    node.user("admin", Rights::Full, node.domain).await;
+    let mut admin = node.signed_on("admin").await;
+    let staff = admin.send("POST", "/api/v1/groups", Some(json!({"name": "staff"}))).await.json();
+    let text = "Name;FullName;Groups;Phone\nanna;\"Anna; Berg\";staff;+49 30 1\nben;Ben;;\n";
+    let import = json!({"text": text, "make": [2, 3]});
+    admin.send("POST", "/api/v1/users/import", Some(import)).await;
+    for (query, users) in
+        [(String::new(), 3), (format!("?group={}", staff["id"].as_str().unwrap()), 1)]
+    {
+        let found = admin.get(&format!("/api/v1/users/export{query}")).await.json();
+        assert_eq!(found["users"], users, "{found}");
+        let anna = "\"anna\";\"Anna; Berg\";\"\";\"\";\"staff\"";
+        let table = found["table"].as_str().unwrap();
+        assert!(table.contains(anna) && table.contains("+49 30 1"), "{table}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_a_table_is_said_to_make_is_made_and_the_rest_names_its_column() {
+    let node = TestNode::start().await;
+    node.user("admin", Rights::Full, node.domain).await;
+    node.domain("second.test").await;
+    let mut admin = node.signed_on("admin").await;
+    admin.send("POST", "/api/v1/groups", Some(json!({"name": "staff"}))).await;
+    let desk = json!({"name": "Desk", "addresses": ["info@example.test"]});
+    assert!(admin.send("POST", "/api/v1/contacts", Some(desk)).await.status.is_success());
+    let pattern = json!({"name": "all", "addresses": ["{given}.{surname}"]});
+    let template = admin.send("POST", "/api/v1/templates", Some(pattern)).await.json();
+    let lines = [
+        ("anna@example.test;Anna;Berg;;staff;\"Street 1\r\nBerlin\"", "new", ""),
+        ("ben@second.test;Ben;Clark;ben.c;;", "new", ""),
+        ("sean;Sean;O'Brien;;;", "new", ""),
+        ("anne;Anna;Berg;;;", "bad", "template: anna.berg@example.test is in line 2 already"),
+        ("carl;;;anna;;", "bad", "E-Mail: anna@example.test is in line 2 already"),
+        ("dora;;;info;;", "bad", "E-Mail: info@example.test belongs to desk@example.test already"),
+        ("emil;;;e@other.test;;", "bad", "E-Mail: e@other.test is in no domain of ours"),
+        ("fritz@other.test;;;;;", "bad", "Login: other.test is no domain here"),
+        ("o'brien;;;;;", "bad", "Login: o'brien has other characters"),
+        ("gina;;;g(x;;", "bad", "E-Mail: g(x has other characters"),
+        ("gerd;;;g+x,g.o'neil@example.test;;", "new", ""),
+        ("hans;;;;nowhere;", "bad", "Groups: there is no local group nowhere"),
+        (";;;;;", "", ""),
+        ("anna@example.test;;;;;", "bad", "twice"),
+        ("admin;;;;;", "exists", ""),
+    ];
+    let rows: String = lines.iter().map(|(line, ..)| format!("{line}\r\n")).collect();
+    let text = format!("Login;Vorname;Nachname;E-Mail;Groups;PostalAddress\r\n{rows}");
+    let mut import = json!({"text": text, "template": template["id"]});
+    let path = "/api/v1/users/import";
+    let found = admin.send("POST", path, Some(import.clone())).await.json();
+    for (at, (line, state, says)) in lines.iter().enumerate() {
+        let row = found["rows"].as_array().unwrap().iter().find(|row| row["line"] == at + 2);
+        let Some(row) = row else {
+            assert_eq!(*state, "", "{line}: {found}");
+            continue;
+        };
+        assert_eq!(row["state"], *state, "{line}: {row}");
+        assert!(row["problem"].as_str().unwrap().contains(says), "{line}: {row}");
+    }
+    import["make"] = json!([2, 3, 4]);
+    let made = admin.send("POST", path, Some(import)).await.json();
+    let made = made["rows"].as_array().unwrap();
+    assert!(made.len() == 3 && made.iter().all(|row| row["state"] == "made"), "{made:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_table_of_a_megabyte_is_taken_whatever_is_in_it() {
+    let node = TestNode::start().await;
+    node.user("admin", Rights::Full, node.domain).await;
+    let mut admin = node.signed_on("admin").await;
+    let text = format!("Name;FullName\nanna;\"{}\"\n", "\"".repeat(1_000_000));
+    let answer = admin.send("POST", "/api/v1/users/import", Some(json!({"text": text}))).await;
+    assert_eq!(answer.status, StatusCode::OK);
+    let other = json!({"name": "x".repeat(1_100_000)});
+    let answer = admin.send("POST", "/api/v1/users", Some(other)).await;
+    assert_eq!(answer.status, StatusCode::PAYLOAD_TOO_LARGE);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_table_in_any_code_page_becomes_text() {
+    let node = TestNode::start().await;
+    node.user("admin", Rights::Full, node.domain).await;
+    let mut admin = node.signed_on("admin").await;
+    let path = "/api/v1/users/import/text";
+    let mac = admin.send_file("POST", path, b"Name;FullName\rj;J\x9frgen M\x9fller\r").await.json();
+    assert_eq!((&mac["charset"], &mac["doubt"]), (&json!("macintosh"), &json!([])));
+    assert!(mac["text"].as_str().unwrap().contains("Jürgen Müller"), "{mac}");
+    let said = format!("{path}?charset=windows-1250");
+    let said = admin.send_file("POST", &said, b"Name;FullName\np;Pe\xe8ar\n").await.json();
+    assert_eq!(said["text"], "Name;FullName\np;Pečar\n");
+    let refused = admin.send_file("POST", &format!("{path}?charset=klingon"), b"Name").await;
+    assert_eq!(refused.json()["field"], "charset");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn negotiate_is_not_offered_without_a_keytab() {
+    let node = TestNode::start().await;
+    let mut client = node.client();
+    let answer = client.get("/api/v1/session/negotiate").await;
+    assert_eq!(answer.status, StatusCode::UNAUTHORIZED);
+    assert_eq!(answer.json()["code"], "not_available");
+    assert_eq!(answer.header("www-authenticate"), "");
+}
+
+/// NTLM signs a connection on; one of HTTP/2 is shared by requests.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn ntlm_by_itself_and_within_negotiate_is_refused_over_http_2() {
+    let node = TestNode::start().await;
+    node.user("admin", Rights::Full, node.domain).await;
+    let mut admin = node.signed_on("admin").await;
+    for (name, value) in
+        [("auth.ntlm.networks", json!("192.0.2.0/24")), ("auth.ntlm.local_hashes", json!(true))]
+    {
+        let path = format!("/api/v1/settings/{name}");
+        let answer = admin.send("PUT", &path, Some(json!({"value": value}))).await;
+        assert!(answer.status.is_success(), "{}", answer.text());
+    }
+    let raw = [&b"NTLMSSP\0\x01\0\0\0\x97\x82\x08\xe2"[..], &[0; 24]].concat();
+    let spnego = [
+        &b"\x60\x48\x06\x06\x2b\x06\x01\x05\x05\x02\xa0\x3e\x30\x3c"[..],
+        b"\xa0\x0e\x30\x0c\x06\x0a\x2b\x06\x01\x04\x01\x82\x37\x02\x02\x0a",
+        b"\xa2\x2a\x04\x28",
+        &raw,
+    ]
+    .concat();
+    for (scheme, token) in [("NTLM", &raw), ("Negotiate", &raw), ("Negotiate", &spnego)] {
+        for version in [Version::HTTP_11, Version::HTTP_2] {
+            let peer = ("192.0.2.7:5000".parse().unwrap(), "192.0.2.1:443".parse().unwrap());
+            let mut request = Request::get("/api/v1/session/negotiate")
+                .version(version)
+                .header("host", "mail.example.test")
+                .header("authorization", format!("{scheme} {}", STANDARD.encode(token)))
+                .body(Body::empty())
+                .unwrap();
+            let peer = Peer::new(peer.0, peer.1, Some(TlsFacts::default()));
+            request.extensions_mut().insert(peer);
+            let answer = node.router.clone().oneshot(request).await.unwrap();
+            assert_eq!(answer.status(), StatusCode::UNAUTHORIZED);
+            let asked = answer.headers()["www-authenticate"].to_str().unwrap();
+            let challenged = asked.starts_with(&format!("{scheme} "));
+            assert_eq!(challenged, version == Version::HTTP_11, "{scheme} {version:?}: {asked}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn administrators_signing_on_are_in_the_audit_log_and_others_are_not() {
+    let node = TestNode::start().await;
+    node.user("admin", Rights::Full, node.domain).await;
+    node.user("anna", Rights::None, node.domain).await;
+    node.signed_on("anna").await;
+    let mut admin = node.signed_on("admin").await;
+    let audit = admin.get("/api/v1/audit?limit=100").await.json();
+    // what is kept about a proven password is written beside the sign-on, and may come before or after it
+    let entries = audit.as_array().unwrap().iter();
+    let signed_on: Vec<_> =
+        entries.filter(|entry| entry["text"].as_str().unwrap().contains("signed on")).collect();
+    assert_eq!(signed_on.len(), 1, "{audit}");
+    assert_eq!(signed_on[0]["text"], "signed on as administrator from 192.0.2.7");
+    assert_eq!(signed_on[0]["who"], "admin@example.test");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_answer_carries_the_security_headers() {
+    let node = TestNode::start().await;
+    for (path, kept) in [
+        ("/", "no-store"),
+        ("/users", "no-store"),
+        ("/api/v1/session", "no-store"),
+        ("/api/v1/nothing", "no-store"),
+        ("/healthz", "no-store"),
+        ("/assets/nothing.js", "no-store"),
+    ] {
+        let answer = node.client().get(path).await;
+        for (name, value) in [
+            ("x-content-type-options", "nosniff"),
+            ("referrer-policy", "no-referrer"),
+            ("x-frame-options", "DENY"),
+            ("cross-origin-opener-policy", "same-origin"),
+            ("cache-control", kept),
+        ] {
+            assert_eq!(answer.header(name), value, "{path} {name}");
+        }
+        assert!(answer.header("strict-transport-security").starts_with("max-age="), "{path}");
+        let policy = answer.header("content-security-policy");
+        assert!(policy.starts_with("default-src 'none'"), "{path}: {policy}");
+        assert!(policy.contains("frame-ancestors 'none'"), "{path}: {policy}");
+        assert!(!policy.contains("unsafe"), "{path}: {policy}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_nonce_of_a_page_is_its_own() {
+    let node = TestNode::start().await;
+    let mut nonces = Vec::new();
+    for _ in 0..2 {
+        let answer = node.client().get("/").await;
+        assert!(answer.header("content-type").starts_with("text/html"));
+        let policy = answer.header("content-security-policy").to_owned();
+        let nonce = policy.split("'nonce-").nth(1).unwrap().split('\'').next().unwrap().to_owned();
+        assert!(nonce.len() >= 22);
+        assert!(!answer.text().contains("posthouse-nonce"));
+        nonces.push(nonce);
+    }
+    assert_ne!(nonces[0], nonces[1]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn metrics_are_for_this_machine_and_for_administrators() {
+    let node = TestNode::start().await;
+    node.user("reader", Rights::ReadOnly, node.domain).await;
+    node.user("anna", Rights::None, node.domain).await;
+    assert_eq!(node.client().get("/metrics").await.status, StatusCode::UNAUTHORIZED);
+    let mut anna = node.signed_on("anna").await;
+    assert_eq!(anna.get("/metrics").await.status, StatusCode::FORBIDDEN);
+    let mut reader = node.signed_on("reader").await;
+    assert!(reader.get("/metrics").await.text().contains("# TYPE"));
+    let mut local = node.client();
+    local.address = "127.0.0.1:9".parse().unwrap();
+    assert_eq!(local.get("/metrics").await.status, StatusCode::OK);
+    assert_eq!(node.client().get("/healthz").await.text(), "ok\n");
+    assert_eq!(node.client().get("/readyz").await.text(), "ready\n");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_request_can_bring_its_own_name_and_password_and_no_session_comes_of_it() {
+    let node = TestNode::start().await;
+    node.user("admin", Rights::Full, node.domain).await;
+    let mut browser = node.signed_on("admin").await;
+    let mut made = Vec::new();
+    for services in [json!(["http"]), json!([])] {
+        let body = json!({"name": "script", "services": services, "password": PASSWORD});
+        let answer = browser.send("POST", "/api/v1/session/app-passwords", Some(body)).await;
+        made.push(answer.json()["password"].as_str().unwrap().to_owned());
+    }
+    let basic = |password: &str| format!("Basic {}", STANDARD.encode(format!("admin:{password}")));
+    let [own, program, mail] = [PASSWORD, &made[0], &made[1]].map(basic);
+    let (wrong, broken) = (basic("wrong"), "Basic =====".to_owned());
+    let ours = ("x-posthouse-request", "1");
+    let foreign = [ours, ("sec-fetch-site", "cross-site")];
+    let elsewhere = [ours, ("origin", "https://evil.example")];
+    let retry = ("POST", "/api/v1/queue/retry");
+    let (who, users) = (("GET", "/api/v1/session"), ("GET", "/api/v1/users"));
+    for (what, credential, (method, path), headers, expected) in [
+        ("who", &own, who, &[][..], 200),
+        ("reading", &own, users, &[], 200),
+        ("changing", &own, retry, &[ours], 200),
+        ("changing without the header", &own, retry, &[], 403),
+        ("a page of another site", &own, users, &foreign, 403),
+        ("a form of another site", &own, retry, &elsewhere, 403),
+        ("a wrong password", &wrong, who, &[], 401),
+        ("no base64", &broken, who, &[], 401),
+        ("an application password", &program, who, &[], 200),
+        ("administering with it", &program, users, &[], 403),
+        ("changing with it", &program, ("DELETE", "/api/v1/session"), &[ours], 403),
+        ("one for mail programs", &mail, who, &[], 401),
+    ] {
+        let mut client = node.client();
+        let headers = [headers, &[("authorization", credential)]].concat();
+        let answer = client.send_with(method, path, None, &headers).await;
+        let status = answer.status.as_u16();
+        let fits = status == expected || (expected == 200 && answer.status.is_success());
+        assert!(fits, "{what}: {status} {}", answer.text());
+        assert!(client.cookie.is_none(), "{what}: a session");
+        assert_eq!(answer.header("www-authenticate"), "", "{what}: browsers would ask");
+    }
+    // the page takes no application password, whatever it is for
+    let body = json!({"name": "admin", "password": made[0]});
+    let answer = node.client().send("POST", "/api/v1/session", Some(body)).await;
+    assert_eq!(answer.status, StatusCode::UNAUTHORIZED);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_password_that_a_request_brings_in_the_clear_is_not_looked_at() {
+    let node = TestNode::start().await;
+    node.user("admin", Rights::Full, node.domain).await;
+    let token = STANDARD.encode(format!("admin:{PASSWORD}"));
+    let request = Request::get("/api/v1/session").header("authorization", format!("Basic {token}"));
+    let mut request = request.body(Body::empty()).unwrap();
+    let (there, here) = ("192.0.2.7:5000".parse().unwrap(), "192.0.2.1:80".parse().unwrap());
+    request.extensions_mut().insert(Peer::new(there, here, None));
+    let answer = node.router.clone().oneshot(request).await.unwrap();
+    assert_eq!(answer.status(), StatusCode::UNAUTHORIZED);
+}

@@ -1,0 +1,168 @@
+//! Folders of mail, deputies, shared mailboxes, public folders, rooms' terms and published calendars.
+
+use posthouse_directory::{Access, AccountId, Rights, Share};
+use serde_json::{Value, json};
+
+use crate::support::{Client, TestNode};
+
+async fn send(client: &mut Client, request: &str, body: Value, status: u16) -> Value {
+    let (method, path) = request.split_once(' ').unwrap();
+    let body = (!body.is_null()).then_some(body);
+    let answer = client.send(method, &format!("/api/v1/{path}"), body).await;
+    assert_eq!(answer.status.as_u16(), status, "{request}: {}", answer.text());
+    if answer.body.is_empty() { Value::Null } else { answer.json() }
+}
+
+async fn get(client: &mut Client, path: &str) -> Value {
+    send(client, &format!("GET {path}"), Value::Null, 200).await
+}
+
+fn named<'a>(list: &'a Value, name: &str) -> &'a Value {
+    list["items"].as_array().unwrap().iter().find(|one| one["name"] == name).unwrap()
+}
+
+fn id(one: &Value) -> &str {
+    one["id"].as_str().unwrap()
+}
+
+fn account(one: &Value) -> AccountId {
+    AccountId(one.as_str().unwrap().parse().unwrap())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn people_share_their_own_and_nothing_else() {
+    let node = TestNode::start().await;
+    let anna_id = node.user("anna", Rights::None, node.domain).await;
+    let berta_id = node.user("berta", Rights::None, node.domain).await;
+    node.user("reader", Rights::ReadOnly, node.domain).await;
+    let (mut anna, mut berta) = (node.signed_on("anna").await, node.signed_on("berta").await);
+    let directory = &node.context.directory;
+    let folders = get(&mut anna, "session/folders").await;
+    let inbox = id(named(&folders, "INBOX"));
+    let share = format!("POST session/folders/{inbox}/shares");
+    send(&mut anna, &share, json!({"who": "berta", "access": "busy"}), 422).await;
+    send(&mut berta, &share, json!({"who": "reader", "access": "read"}), 404).await;
+    let shares =
+        send(&mut anna, &share, json!({"who": "@example.test", "access": "read"}), 200).await;
+    assert_eq!(shares[0]["who"]["name"], "Everybody in example.test");
+    let opened = directory.opened(berta_id, anna_id).unwrap();
+    assert_eq!(
+        (opened.access(inbox.parse().unwrap()), opened.access(Share::ALL)),
+        (Some(Access::Read), None)
+    );
+
+    send(&mut anna, "POST session/deputies", json!({"who": "anyone"}), 422).await;
+    send(&mut anna, "POST session/deputies", json!({"who": "berta"}), 200).await;
+    assert!(directory.acts_for(berta_id, anna_id) && !directory.acts_for(anna_id, berta_id));
+    send(&mut anna, &format!("DELETE session/deputies/{}", berta_id.0), Value::Null, 204).await;
+    assert!(!directory.acts_for(berta_id, anna_id));
+
+    let calendars = get(&mut anna, "session/calendars").await;
+    let calendar = id(named(&calendars, "Calendar"));
+    let hide = format!("PUT session/subscriptions/{}/{calendar}", anna_id.0);
+    send(&mut berta, &hide, json!({"subscribed": false}), 404).await;
+    send(
+        &mut anna,
+        "POST session/folders/0/shares",
+        json!({"who": "berta", "access": "busy"}),
+        200,
+    )
+    .await;
+    send(&mut berta, &hide, json!({"subscribed": false}), 204).await;
+    let others = get(&mut berta, "session/calendars").await["others"].take();
+    assert_eq!(others.as_array().unwrap().len(), 1, "neither tasks nor contacts: {others}");
+    assert_eq!((&others[0]["access"], &others[0]["subscribed"]), (&json!("busy"), &json!(false)));
+
+    let path = format!("session/calendars/{calendar}/publication");
+    let (publish, withdraw) = (format!("PUT {path}"), format!("DELETE {path}"));
+    send(&mut berta, &publish, json!({"busy_only": false}), 404).await;
+    let first = send(&mut anna, &publish, json!({"busy_only": false}), 200).await;
+    let same = send(&mut anna, &publish, json!({"busy_only": true}), 200).await;
+    assert_eq!(first["address"], same["address"]);
+    let seen =
+        get(&mut node.signed_on("reader").await, &format!("users/{}/calendars", anna_id.0)).await;
+    assert_eq!(
+        named(&seen, "Calendar")["publication"],
+        json!({"address": null, "busy_only": true})
+    );
+    send(&mut anna, &withdraw, Value::Null, 204).await;
+    let other = send(&mut anna, &publish, json!({"busy_only": false}), 200).await;
+    assert_ne!(first["address"], other["address"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn administrators_make_shared_mailboxes_public_folders_and_terms_in_their_domain() {
+    let node = TestNode::start().await;
+    let elsewhere = node.domain("other.test").await;
+    node.user("admin", Rights::OwnDomain, node.domain).await;
+    let boss = node.user("boss", Rights::Full, node.domain).await;
+    let anna = node.user("anna", Rights::None, node.domain).await;
+    let zoe = node.user("zoe", Rights::None, elsewhere).await;
+    let (mut admin, directory) = (node.signed_on("admin").await, &node.context.directory);
+
+    let wanted = |who: &str| json!({"name": "info", "members": [who]});
+    send(&mut admin, "POST shared-mailboxes", wanted("zoe@other.test"), 422).await;
+    let info = send(&mut admin, "POST shared-mailboxes", wanted("anna"), 201).await;
+    assert_eq!(directory.sends_for(anna, "info@example.test"), Some(account(&info["id"])));
+    send(&mut admin, &format!("PATCH users/{}", id(&info)), json!({"enabled": true}), 422).await;
+    let listed = get(&mut admin, "shared-mailboxes").await;
+    assert_eq!(
+        (&listed["total"], &listed["items"][0]["members"][0]["mail"]),
+        (&json!(1), &json!("anna@example.test"))
+    );
+    send(&mut admin, &format!("POST users/{}/deputies", boss.0), json!({"who": "admin"}), 403)
+        .await;
+    send(&mut admin, &format!("POST users/{}/deputies", zoe.0), json!({"who": "admin"}), 404).await;
+    send(&mut admin, &format!("POST users/{}/folders", anna.0), json!({"name": "x"}), 403).await;
+
+    send(&mut admin, &format!("POST domains/{}/public-folders", elsewhere.0), json!({}), 404).await;
+    let path = format!("domains/{}/public-folders", node.domain.0);
+    assert_eq!(get(&mut admin, &path).await["mailbox"], Value::Null);
+    let begun = send(&mut admin, &format!("POST {path}"), json!({}), 200).await;
+    assert_eq!(begun, send(&mut admin, &format!("POST {path}"), json!({}), 200).await);
+    let public = account(&begun["mailbox"]);
+    let home = format!("users/{}", public.0);
+    send(&mut admin, &format!("PUT {home}/state"), json!({"enabled": true}), 422).await;
+    assert_eq!(directory.closed_to("public-folders@example.test", Some(boss)), Some(public));
+    let made =
+        send(&mut admin, &format!("POST {home}/folders"), json!({"name": "Archive/2026"}), 201)
+            .await;
+    assert_eq!(made["items"].as_array().unwrap().len(), 2, "{made}");
+    let holidays = json!({"name": "Holidays", "kind": "calendar"});
+    let holidays = send(&mut admin, &format!("POST {home}/calendars"), holidays, 201).await;
+    assert_eq!(get(&mut admin, &format!("{home}/calendars")).await["items"], json!([holidays]));
+    let (archive, year) = (named(&made, "Archive"), named(&made, "Archive/2026"));
+    for folder in [archive, year, &holidays] {
+        let access = directory.opened(anna, public).unwrap().access(id(folder).parse().unwrap());
+        assert_eq!(access, Some(Access::Read), "{folder}");
+    }
+    assert_eq!(directory.opened(zoe, public), None);
+    let renamed = send(
+        &mut admin,
+        &format!("PUT {home}/folders/{}", id(archive)),
+        json!({"name": "Old"}),
+        200,
+    )
+    .await;
+    assert_eq!(id(named(&renamed, "Old/2026")), id(year));
+    send(&mut admin, &format!("DELETE {home}/folders/{}", id(archive)), Value::Null, 409).await;
+    send(&mut admin, &format!("DELETE {home}/folders/{}", id(year)), Value::Null, 204).await;
+    assert_eq!(directory.shares_of(public).len(), 2);
+
+    let mut room = json!({"name": "boardroom", "room": true, "window_days": 2000});
+    send(&mut admin, "POST resources", room.clone(), 422).await;
+    (room["window_days"], room["open_to_all"], room["bookers"]) =
+        (json!(30), json!(false), json!([boss.0]));
+    let room = send(&mut admin, "POST resources", room, 201).await;
+    let put = format!("PUT resources/{}", id(&room));
+    let same = send(&mut admin, &put, json!({"name": "boardroom", "room": true}), 200).await;
+    assert_eq!((&same["window_days"], &same["booker_names"]), (&json!(30), &json!(["boss"])));
+    let (mut client, show) =
+        (node.signed_on("anna").await, format!("PUT session/subscriptions/{}/0", id(&room)));
+    assert_eq!(get(&mut client, "session/rooms").await, json!([]));
+    send(&mut client, &show, json!({"subscribed": true}), 404).await;
+    send(&mut admin, &put, json!({"name": "boardroom", "room": true, "open_to_all": true}), 200)
+        .await;
+    send(&mut client, &show, json!({"subscribed": true}), 204).await;
+    assert_eq!(get(&mut client, "session/rooms").await[0]["subscribed"], true);
+}

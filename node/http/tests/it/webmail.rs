@@ -1,0 +1,326 @@
+//! Which pages are where, what they begin with, each domain's appearance, and who is let through to JMAP.
+
+use std::{io::Read, time::Duration};
+
+use axum::{
+    Extension, Router,
+    body::Body,
+    http::StatusCode,
+    routing::{any, get},
+};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use posthouse_auth::Identity;
+use posthouse_directory::{Change, Rights, Space};
+use serde_json::{Value, json};
+
+use crate::support::{Answer, Client, PASSWORD, TestNode};
+
+const SVG: &[u8] = b"<svg xmlns=\"http://www.w3.org/2000/svg\"><script>alert(1)</script></svg>";
+
+/// A node whose JMAP says who asks.
+async fn node() -> TestNode {
+    let mut node = TestNode::start().await;
+    let who = async |identity: Option<Extension<Identity>>| {
+        identity.map(|identity| identity.account.name.clone()).ok_or(StatusCode::UNAUTHORIZED)
+    };
+    let events = async || {
+        let never = futures_util::stream::pending::<std::io::Result<String>>();
+        ([("content-type", "text/event-stream")], Body::from_stream(never))
+    };
+    let jmap = Router::new().route("/jmap/api", any(who)).route("/jmap/events", get(events));
+    node.router = posthouse_http::with_jmap(node.router.clone(), jmap, node.context.clone());
+    node.user("anna", Rights::None, node.domain).await;
+    node
+}
+
+async fn put(client: &mut Client, path: &str, body: Value) -> Answer {
+    client.send("PUT", &format!("/api/v1/{path}"), Some(body)).await
+}
+
+async fn set(client: &mut Client, path: &str, body: Value) {
+    let answer = put(client, path, body).await;
+    assert_eq!(answer.status, StatusCode::OK, "{path}: {}", answer.text());
+}
+
+async fn start_at(client: &mut Client, host: &str) -> Value {
+    client.send_with("GET", "/api/v1/start", None, &[("host", host)]).await.json()
+}
+
+/// The scripts that a page loads.
+fn scripts(page: &Answer) -> Vec<String> {
+    assert_eq!(page.status, StatusCode::OK);
+    let text = page.text();
+    let tags = text.split("<script").skip(1);
+    tags.filter_map(|tag| Some(tag.split("src=\"").nth(1)?.split('"').next()?.to_owned())).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_webmail_is_at_the_top_and_old_addresses_lead_on() {
+    let node = node().await;
+    let mut https = node.client();
+    let router = posthouse_http::for_administration(node.router.clone(), 8443);
+    let mut admin = Client { router, ..node.client() };
+    for (path, place) in [
+        ("/", "/admin/"),
+        ("/users?search=a%20b", "/admin/users?search=a%20b"),
+        ("/settings", "/admin/settings"),
+        ("/account", "/admin/account"),
+        ("//elsewhere.test", "/admin//elsewhere.test"),
+        ("/mail/inbox?x=1", "https://mail.example.test:8443/mail/inbox?x=1"),
+    ] {
+        let answer = admin.get(path).await;
+        assert_eq!((answer.status, answer.header("location")), (StatusCode::FOUND, place));
+    }
+    assert_eq!(https.get("/queue?page=2").await.header("location"), "/admin/queue?page=2");
+    assert_eq!(https.get("/jmap/nothing").await.status, StatusCode::NOT_FOUND);
+    assert_eq!(admin.get("/healthz").await.text(), "ok\n");
+    if !posthouse_http::HAS_PAGES {
+        return;
+    }
+    let (webmail, administration) =
+        (scripts(&https.get("/").await), scripts(&admin.get("/admin/").await));
+    assert_ne!(webmail, administration);
+    for path in ["/mail/f1/e2", "/calendar", "/contacts", "/settings", "/account", "/sign-on"] {
+        assert_eq!(scripts(&https.get(path).await), webmail, "{path}");
+    }
+    for path in ["/admin", "/admin/users"] {
+        assert_eq!(scripts(&https.get(path).await), administration, "{path}");
+    }
+    let plain = https.get(&webmail[0]).await;
+    for _ in 0..2 {
+        let packed =
+            https.send_with("GET", &webmail[0], None, &[("accept-encoding", "br, gzip")]).await;
+        assert_eq!(packed.header("content-encoding"), "gzip");
+        let mut unpacked = Vec::new();
+        flate2::read::GzDecoder::new(&*packed.body).read_to_end(&mut unpacked).unwrap();
+        assert!(unpacked == plain.body);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_page_begins_with_the_look_of_its_host_and_then_of_its_user() {
+    let node = node().await;
+    let branch = node.domain("branch.test").await;
+    let bert = node.user("bert", Rights::None, branch).await;
+    let (mut admin, own) = (node.command_line(), format!("domains/{}/appearance", branch.0));
+    let notice = "\"><script>'&amp; posthouse-nonce";
+    set(&mut admin, "appearance", json!({"name": "All", "notice": notice, "offline": false})).await;
+    let look = json!({"name": "Branch", "hosts": ["Post.Branch.test"], "signature": "Yours"});
+    set(&mut admin, &own, look).await;
+    let (space, key) = (Space::Preferences, bert.0.as_bytes().to_vec());
+    node.change(Change::PutDocument { space, key, value: Some(r#"{"dense":true}"#.into()) }).await;
+
+    let stranger = start_at(&mut node.client(), "post.branch.test:443").await;
+    let appearance = json!({"name": "Branch", "notice": notice});
+    let wanted = json!({"release": "", "appearance": appearance, "session": null, "preferences": null, "tickets": false});
+    assert_eq!(stranger, wanted);
+    assert_eq!(start_at(&mut node.client(), "branch.test").await["appearance"]["name"], "All");
+    let mut anna = node.signed_on("anna").await;
+    assert_eq!(start_at(&mut anna, "post.branch.test").await["appearance"]["name"], "All");
+
+    let mut bert = node.signed_on("bert@branch.test").await;
+    let start = start_at(&mut bert, "mail.example.test").await;
+    assert_eq!(start["session"], bert.get("/api/v1/session").await.json());
+    assert_eq!(start["preferences"], json!({"dense": true}));
+    assert_eq!(start["appearance"]["signature"], "Yours");
+    let allow =
+        json!({"rules": true, "forwardOutside": true, "remotePictures": true, "offline": false});
+    assert_eq!(start["appearance"]["allow"], allow);
+    if posthouse_http::HAS_PAGES {
+        let page = bert.get("/mail").await.text();
+        let written =
+            page.split("name=\"posthouse\" content=\"").nth(1).unwrap().split('"').next().unwrap();
+        assert!(!written.contains('<'), "{written}");
+        let special =
+            [("&quot;", "\""), ("&#39;", "'"), ("&lt;", "<"), ("&gt;", ">"), ("&amp;", "&")];
+        let read =
+            special.iter().fold(written.to_owned(), |text, (one, as_)| text.replace(one, as_));
+        assert_eq!(serde_json::from_str::<Value>(&read).unwrap(), start);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_appearance_is_checked_and_a_logo_runs_nothing() {
+    let node = node().await;
+    let mut admin = node.command_line();
+    let link = |url: &str| json!({"links": [{"label": "Help", "url": url}]});
+    for (body, said) in [
+        (json!({"colour": "#777777"}), "4.4:1"),
+        (json!({"colour": "#+12345"}), "written as"),
+        (link("javascript:alert(1)"), "must begin with"),
+        (link("//elsewhere.test"), "must begin with"),
+        (json!({"idle_seconds": 5}), "from 60"),
+        (json!({"language": "../x"}), "written as"),
+        (json!({"hosts": ["mail.example.test"]}), "for one domain"),
+    ] {
+        let answer = put(&mut admin, "appearance", body).await;
+        assert!(answer.status == 422 && answer.text().contains(said), "{said}: {}", answer.text());
+    }
+    for refused in [b"GIF89a".to_vec(), [SVG, &vec![b' '; 100 << 10]].concat()] {
+        assert_eq!(admin.send_file("PUT", "/api/v1/appearance/logo", &refused).await.status, 422);
+    }
+    admin.send_file("PUT", "/api/v1/appearance/logo", SVG).await;
+    set(&mut admin, "appearance", json!({"colour": "#767676"})).await;
+    set(&mut admin, "appearance", link("tel:+49301234")).await;
+    let start = start_at(&mut node.client(), "mail.example.test").await;
+    let address = start["appearance"]["logo"].as_str().unwrap();
+    let logo = node.client().get(address).await;
+    assert_eq!((logo.header("content-type"), &*logo.body), ("image/svg+xml", SVG));
+    let policy = logo.header("content-security-policy");
+    assert!(
+        policy.starts_with("default-src 'none'")
+            && policy.ends_with("sandbox")
+            && !policy.contains("script")
+    );
+    admin.send_file("PUT", "/api/v1/appearance/logo", b"").await;
+    assert_eq!(node.client().get(address).await.status, StatusCode::NOT_FOUND);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_administrator_of_a_domain_changes_its_appearance_and_no_more() {
+    let node = node().await;
+    let branch = node.domain("branch.test").await;
+    node.user("clerk", Rights::OwnDomain, branch).await;
+    let (mut admin, mut clerk) = (node.command_line(), node.signed_on("clerk@branch.test").await);
+    let [own, other] = [branch, node.domain].map(|id| format!("domains/{}/appearance", id.0));
+    set(&mut admin, "appearance", json!({"forward_outside": false})).await;
+    set(&mut admin, &other, json!({"hosts": ["mail.example.test"]})).await;
+    assert_eq!(put(&mut admin, &own, json!({"hosts": ["mail.example.test"]})).await.status, 422);
+    set(&mut clerk, &own, json!({"name": "Branch", "rules": false})).await;
+    assert_eq!(put(&mut clerk, &other, json!({})).await.status, 404);
+    assert_eq!(clerk.send_file("PUT", &format!("/api/v1/{other}/logo"), SVG).await.status, 404);
+    for body in [json!({"forward_outside": true}), json!({"hosts": ["post.branch.test"]})] {
+        assert_eq!(put(&mut clerk, &own, body).await.status, 403);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rules_that_a_domain_forbids_are_refused_and_out_of_office_is_not() {
+    let node = node().await;
+    let (mut admin, mut anna) = (node.command_line(), node.signed_on("anna").await);
+    let rules =
+        |to: &str| json!({"rules": [{"name": "on", "actions": [{"do": "forward", "with": to}]}]});
+    set(&mut admin, "appearance", json!({"forward_outside": false})).await;
+    let refused = put(&mut anna, "session/rules", rules("pal@far.test")).await;
+    assert!(refused.status == 422 && refused.text().contains("outside"), "{}", refused.text());
+    set(&mut anna, "session/rules", rules("ben@example.test")).await;
+    set(&mut admin, "appearance", json!({"rules": false})).await;
+    assert_eq!(put(&mut anna, "session/rules", rules("carl@example.test")).await.status, 422);
+    let mut away = rules("ben@example.test");
+    away["away"] = json!({"enabled": true, "text": "Back on Monday"});
+    set(&mut anna, "session/rules", away).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a32_other_sites_do_nothing_over_jmap() {
+    let node = node().await;
+    let mut anna = node.signed_on("anna").await;
+    let ours = ("x-posthouse-request", "1");
+    for (method, headers) in [
+        ("POST", &[][..]),
+        ("POST", &[("origin", "https://mail.example.test")]),
+        ("POST", &[ours, ("origin", "https://other.test")]),
+        ("POST", &[ours, ("sec-fetch-site", "cross-site")]),
+        ("GET", &[("sec-fetch-site", "same-site")]),
+        ("OPTIONS", &[("origin", "https://other.test"), ("access-control-request-method", "POST")]),
+    ] {
+        let answer = anna.send_with(method, "/jmap/api", None, headers).await;
+        assert_eq!(answer.status, StatusCode::FORBIDDEN, "{method} {headers:?}");
+        assert_eq!(answer.header("access-control-allow-origin"), "");
+    }
+    let answer = anna.send("POST", "/jmap/api", None).await;
+    assert_eq!(answer.text(), "anna");
+    for answer in [answer, anna.get("/mail").await] {
+        assert_eq!(answer.header("x-frame-options"), "DENY");
+        assert!(answer.header("content-security-policy").contains("frame-ancestors 'none'"));
+    }
+    // a cookie that was there before a sign-on is worth nothing after it
+    let mut before = anna.clone();
+    for (public, kept) in [(json!(null), ""), (json!(false), "; Max-Age=43200"), (json!(true), "")]
+    {
+        let body = json!({"name": "anna", "password": PASSWORD, "public": public});
+        let answer = anna.send("POST", "/api/v1/session", Some(body)).await;
+        let flags = answer.header("set-cookie").split_once("; ").unwrap().1;
+        assert_eq!(flags, format!("Path=/; Secure; HttpOnly; SameSite=Strict{kept}"));
+        assert_eq!(before.send("POST", "/jmap/api", None).await.status, StatusCode::UNAUTHORIZED);
+        before = anna.clone();
+    }
+    let start = start_at(&mut anna, "mail.example.test").await;
+    assert_eq!(start["session"]["idle_seconds"], 900);
+    assert_eq!(
+        start["appearance"]["allow"]["offline"], false,
+        "nothing stays in a public computer"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sessions_keep_to_their_network_and_news_end_with_them() {
+    let node = node().await;
+    let (mut admin, mut anna) = (node.command_line(), node.signed_on("anna").await);
+    let mut moved = Client { address: "198.51.100.7:5000".parse().unwrap(), ..anna.clone() };
+    assert_eq!(moved.send("POST", "/jmap/api", None).await.status, StatusCode::OK);
+    set(&mut admin, "settings/http.same_network", json!({"value": true})).await;
+    for path in ["/jmap/api", "/api/v1/session/activity"] {
+        assert_eq!(moved.send("POST", path, None).await.status, StatusCode::UNAUTHORIZED);
+        assert!(anna.send("POST", path, None).await.status.is_success());
+    }
+    let mut listener = anna.clone();
+    let mut news = Box::pin(listener.get("/jmap/events"));
+    assert!(futures_util::poll!(&mut news).is_pending());
+    anna.send("POST", "/api/v1/session/sign-out", None).await;
+    tokio::time::timeout(Duration::from_secs(60), news).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn jmap_by_password_is_a_service_of_its_own_that_rules_for_the_pages_cover() {
+    let node = node().await;
+    let mut anna = node.signed_on("anna").await;
+    let by = async |password: &str, path: &str| {
+        let basic = format!("Basic {}", STANDARD.encode(format!("anna:{password}")));
+        node.client().send_with("GET", path, None, &[("authorization", &basic)]).await.status == 200
+    };
+    for (service, mail) in [("jmap", true), ("http", false)] {
+        let body = json!({"name": service, "services": [service], "password": PASSWORD});
+        let made = anna.send("POST", "/api/v1/session/app-passwords", Some(body)).await.json();
+        let password = made["password"].as_str().unwrap();
+        assert_eq!(
+            (by(password, "/jmap/api").await, by(password, "/api/v1/session").await),
+            (mail, !mail)
+        );
+    }
+    assert!(by(PASSWORD, "/jmap/api").await);
+    let (office, anywhere) = ("203.0.113.0/24", "0.0.0.0/0");
+    for (service, network, is_open) in [
+        ("dav", office, false),
+        ("imap", office, false),
+        ("jmap", anywhere, true),
+        ("http", office, false),
+    ] {
+        let rule = json!({"name": service, "services": [service], "networks": [network]});
+        let made = node.command_line().send("POST", "/api/v1/access-rules", Some(rule)).await;
+        assert!(made.status.is_success());
+        assert_eq!(by(PASSWORD, "/jmap/api").await, is_open, "{service}");
+        assert_eq!(anna.send("POST", "/jmap/api", None).await.status == 200, is_open, "{service}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn lists_are_sorted_as_a_whole_before_they_are_cut_into_pages() {
+    let node = TestNode::start().await;
+    let mut admin = node.command_line();
+    for (name, shown) in [("a", "Zoe"), ("b", "Ärger"), ("c", "berta"), ("d", "")] {
+        let body = json!({"name": name, "display_name": shown});
+        assert_eq!(admin.send("POST", "/api/v1/contacts", Some(body)).await.status, 201);
+    }
+    for (query, wanted) in [
+        ("", "abcd"),
+        ("sort=display_name", "bcda"),
+        ("sort=display_name&offset=2&limit=1", "d"),
+        ("sort=display_name&descending=true&limit=3", "adc"),
+    ] {
+        let page = admin.get(&format!("/api/v1/contacts?{query}")).await.json();
+        let names =
+            page["items"].as_array().unwrap().iter().map(|one| one["name"].as_str().unwrap());
+        assert_eq!((names.collect::<String>(), &page["total"]), (wanted.to_owned(), &json!(4)));
+    }
+}

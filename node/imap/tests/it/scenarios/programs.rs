@@ -1,0 +1,352 @@
+//! What mail programs send when people delete, redirect, make folders and wait, each in its own way.
+
+use std::time::Duration;
+
+use posthouse_imap::codec::limits::Waits;
+
+use super::MESSAGE;
+use crate::support::Server;
+
+/// A command, and what its answer has; with a `!` in front, what it has not.
+type Step = (&'static str, &'static [&'static str]);
+
+/// A server where Ada has signed on before and has one message.
+async fn furnished() -> Server {
+    let server = Server::start().await;
+    server.sign_on("ada").await;
+    server.deliver(server.ada, MESSAGE).await;
+    server
+}
+
+/// Plays a session of one program with Ada's mailbox. Every command succeeds, but those that wait for a NO.
+async fn play(program: &str, server: &Server, steps: &[Step]) {
+    let mut client = server.sign_on("ada").await;
+    for (command, expected) in steps {
+        let answer = match command.strip_prefix("APPEND ") {
+            Some(folder) => client.append(folder, MESSAGE).await,
+            None => client.command(command).await,
+        };
+        let may_fail = expected.iter().any(|word| word.starts_with("NO "));
+        assert!(answer.ok() || may_fail, "{program}: {command}: {answer}");
+        for word in *expected {
+            let good = match word.strip_prefix('!') {
+                Some(word) => !answer.has(word),
+                None => answer.has(word),
+            };
+            assert!(good, "{program}: {command}: {word:?} in {answer}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn programs_of_all_kinds_delete_make_folders_and_file_what_they_sent() {
+    let outlook: &[Step] = &[
+        ("CAPABILITY", &["IDLE"]),
+        ("LIST \"\" \"\"", &["* LIST (\\Noselect) \"/\" \"\""]),
+        ("LSUB \"\" \"*\"", &["* LSUB () \"/\" \"Sent\""]),
+        ("LIST \"\" \"*\"", &["\\Trash) \"/\" \"Trash\""]),
+        ("SELECT \"INBOX\"", &["* 1 EXISTS", "* 0 RECENT"]),
+        ("STATUS \"INBOX\" (UNSEEN MESSAGES)", &["(MESSAGES 1 UNSEEN 1)"]),
+        ("UID FETCH 1:* (UID FLAGS)", &["* 1 FETCH (UID 1 FLAGS ())"]),
+        // it looks for a folder of its own, and makes it
+        ("UID COPY 1 \"Deleted Items\"", &["NO [TRYCREATE]"]),
+        ("CREATE \"Deleted Items\"", &[]),
+        ("SUBSCRIBE \"Deleted Items\"", &[]),
+        ("UID COPY 1 \"Deleted Items\"", &["OK [COPYUID "]),
+        ("UID STORE 1 +FLAGS (\\Deleted \\Seen)", &["FLAGS (\\Deleted \\Seen)"]),
+        ("EXPUNGE", &["* 1 EXPUNGE"]),
+        ("LSUB \"\" \"*\"", &["\"Deleted Items\""]),
+    ];
+    let apple_mail: &[Step] = &[
+        ("ID (\"name\" \"Mac OS X Mail\" \"version\" \"16.0\" \"vendor\" \"Apple Inc.\")", &[]),
+        (
+            "LIST \"\" % RETURN (STATUS (MESSAGES UIDNEXT UIDVALIDITY UNSEEN) SPECIAL-USE)",
+            &["* STATUS \"INBOX\" (MESSAGES 1"],
+        ),
+        ("STATUS INBOX (MESSAGES UIDNEXT UIDVALIDITY UNSEEN HIGHESTMODSEQ)", &["HIGHESTMODSEQ "]),
+        ("SELECT INBOX (CONDSTORE)", &["[HIGHESTMODSEQ ", "!NOMODSEQ"]),
+        ("UID FETCH 1:* (FLAGS) (CHANGEDSINCE 1)", &["MODSEQ ("]),
+        // a message that is redirected is kept among the sent ones
+        (
+            "APPEND \"Sent\" (\\Seen $NotJunk NotJunk) \"24-Dec-2026 09:30:00 +0100\"",
+            &["[APPENDUID "],
+        ),
+        ("UID STORE 1 +FLAGS.SILENT ($Forwarded)", &["* FLAGS (", "$Forwarded"]),
+        ("UID MOVE 1 Trash", &["* OK [COPYUID ", "* 1 EXPUNGE"]),
+        ("CREATE Projects", &[]),
+        ("CREATE Projects/2027", &[]),
+        ("RENAME Projects/2027 \"Projects/Spring 2027\"", &[]),
+        ("CLOSE", &[]),
+        ("LIST \"\" \"Projects/%\"", &["Spring 2027"]),
+    ];
+    let thunderbird: &[Step] = &[
+        ("ID (\"name\" \"Thunderbird\" \"version\" \"128.5.0\")", &[]),
+        ("namespace", &["((\"\" \"/\"))"]),
+        ("list (subscribed) \"\" \"*\" return (special-use)", &["\\Subscribed"]),
+        ("list \"\" \"INBOX\"", &["\"INBOX\""]),
+        ("select \"INBOX\"", &["* 1 EXISTS"]),
+        ("getquotaroot \"INBOX\"", &["* QUOTAROOT"]),
+        ("UID fetch 1:* (FLAGS)", &["* 1 FETCH (UID 1 FLAGS ())"]),
+        // in one setting folders can hold folders or messages, and are called so
+        ("create \"New/\"", &[]),
+        ("subscribe \"New/\"", &[]),
+        ("list \"\" \"New/\"", &["* LIST (\\HasNoChildren) \"/\" \"New\"\r\n"]),
+        ("status \"New/\" (UIDNEXT MESSAGES)", &["\"New\" (MESSAGES 0"]),
+        ("uid copy 1 \"New/\"", &["COPYUID"]),
+        ("select \"New/\"", &["* 1 EXISTS"]),
+        ("create \"New//below\"", &[]),
+        ("rename \"New/below/\" \"New/under/\"", &[]),
+        ("delete \"New/under/\"", &[]),
+        ("select \"INBOX\"", &["* 1 EXISTS"]),
+        ("uid store 1 +FLAGS (\\Deleted)", &["\\Deleted"]),
+        ("uid expunge 1", &["* 1 EXPUNGE"]),
+    ];
+    let k9: &[Step] = &[
+        ("LIST \"\" \"*\"", &["\\Archive) \"/\" \"Archive\""]),
+        ("SELECT \"INBOX\"", &["PERMANENTFLAGS"]),
+        ("UID SEARCH 1:* NOT DELETED", &["* SEARCH 1\r\n"]),
+        (
+            "UID FETCH 1 (UID FLAGS INTERNALDATE RFC822.SIZE BODY.PEEK[HEADER.FIELDS (date subject from content-type to cc)])",
+            &["Subject: hello"],
+        ),
+        ("UID MOVE 1 \"Archive\"", &["COPYUID"]),
+        ("CREATE \"Archive/2026\"", &[]),
+        ("UNSELECT", &[]),
+    ];
+    let mutt: &[Step] = &[
+        ("SELECT \"INBOX\"", &["[READ-WRITE]"]),
+        (
+            "FETCH 1:1 (UID FLAGS INTERNALDATE RFC822.SIZE BODY.PEEK[HEADER.FIELDS (DATE FROM SENDER SUBJECT TO CC MESSAGE-ID REFERENCES)])",
+            &["Message-ID"],
+        ),
+        ("UID COPY 1 \"=trash\"", &["NO [TRYCREATE]"]),
+        ("UID COPY 1 Trash", &["COPYUID"]),
+        ("UID STORE 1 +FLAGS.SILENT (\\Deleted)", &["!FETCH"]),
+        ("EXPUNGE", &["* 1 EXPUNGE"]),
+        ("LSUB \"\" \"*\"", &["\"Trash\""]),
+        ("CLOSE", &[]),
+    ];
+    let mbsync: &[Step] = &[
+        ("NAMESPACE", &["* NAMESPACE"]),
+        ("LIST \"\" \"*\"", &["\"INBOX\""]),
+        ("SELECT \"INBOX\"", &["UIDVALIDITY"]),
+        ("UID FETCH 1:1000000000 (UID FLAGS)", &["* 1 FETCH"]),
+        ("UID STORE 1 +FLAGS.SILENT (\\Deleted)", &[]),
+        ("UID EXPUNGE 1", &["* 1 EXPUNGE"]),
+        ("CREATE \"lists/rust\"", &[]),
+        ("APPEND \"lists/rust\" (\\Seen) \"24-Dec-2026 09:30:00 +0000\"", &["APPENDUID"]),
+    ];
+    let offlineimap: &[Step] = &[
+        ("LIST \"\" *", &["INBOX"]),
+        ("EXAMINE INBOX", &["[READ-ONLY]"]),
+        ("STATUS INBOX (MESSAGES)", &["(MESSAGES 1)"]),
+        ("UID FETCH 1:* (FLAGS UID INTERNALDATE)", &["INTERNALDATE"]),
+        ("SELECT INBOX", &["[READ-WRITE]"]),
+        ("UID STORE 1 +FLAGS (\\Deleted)", &[]),
+        ("CLOSE", &[]),
+        ("STATUS INBOX (MESSAGES)", &["(MESSAGES 0)"]),
+    ];
+    let roundcube: &[Step] = &[
+        ("LIST (SUBSCRIBED) \"\" \"*\" RETURN (SPECIAL-USE)", &["\\Junk \\Subscribed"]),
+        ("CREATE \"R&-D\"", &[]),
+        ("SUBSCRIBE \"R&-D\"", &[]),
+        ("SELECT INBOX", &["* 1 EXISTS"]),
+        ("UID MOVE 1 \"R&-D\"", &["COPYUID"]),
+        ("UNSUBSCRIBE \"R&-D\"", &[]),
+        ("DELETE \"R&-D\"", &[]),
+        ("LIST (SUBSCRIBED) \"\" \"*\"", &["!R&-D"]),
+    ];
+    let all = [
+        ("Outlook", outlook),
+        ("Apple Mail", apple_mail),
+        ("Thunderbird", thunderbird),
+        ("K-9", k9),
+        ("mutt", mutt),
+        ("mbsync", mbsync),
+        ("offlineimap", offlineimap),
+        ("Roundcube", roundcube),
+    ];
+    // each begins with one message: a server of its own costs half a second
+    for (program, steps) in all {
+        let server = furnished().await;
+        play(program, &server, steps).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn in_a_full_mailbox_programs_without_move_can_delete() {
+    let server = furnished().await;
+    let quota = posthouse_store::Quota { bytes: Some(MESSAGE.len() as u64 + 10), items: None };
+    let request = posthouse_store::Request::CreateMailbox { mailbox: server.ada, quota };
+    server.stores.request(request).await.unwrap();
+    let steps: &[Step] = &[
+        ("SELECT INBOX", &["* 1 EXISTS"]),
+        ("APPEND Sent", &["NO [OVERQUOTA]"]),
+        ("UID COPY 1 Trash", &["COPYUID"]),
+        ("UID STORE 1 +FLAGS.SILENT (\\Deleted)", &[]),
+        ("EXPUNGE", &["* 1 EXPUNGE"]),
+        ("SELECT Trash", &["* 1 EXISTS"]),
+        ("COPY 1 INBOX", &["COPYUID"]),
+        ("COPY 1 INBOX", &["COPYUID"]),
+        ("COPY 1 INBOX", &["COPYUID"]),
+        ("COPY 1 INBOX", &["NO [OVERQUOTA]"]),
+        ("STORE 1 +FLAGS \\Deleted", &[]),
+        ("EXPUNGE", &["* 1 EXPUNGE"]),
+    ];
+    play("a full mailbox", &server, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn folders_that_come_again_are_shown_and_used_as_before() {
+    let server = Server::start().await;
+    let steps: &[Step] = &[
+        ("DELETE Sent", &[]),
+        ("LIST \"\" *", &["!Sent"]),
+        ("SELECT Sent", &["NO [NONEXISTENT]"]),
+        ("LSUB \"\" *", &["* LSUB (\\NonExistent \\Noselect) \"/\" \"Sent\""]),
+        ("LIST (SUBSCRIBED) \"\" *", &["* LIST (\\NonExistent \\Subscribed) \"/\" \"Sent\""]),
+        ("CREATE Sent", &[]),
+        (
+            "LIST (SUBSCRIBED) \"\" Sent",
+            &["* LIST (\\HasNoChildren \\Sent \\Subscribed) \"/\" \"Sent\""],
+        ),
+        ("LSUB \"\" Sent", &["* LSUB () \"/\" \"Sent\""]),
+        ("DELETE Trash", &[]),
+        ("CREATE \"Gel&APY-schte Elemente\"", &[]),
+        ("LIST (SPECIAL-USE) \"\" *", &["\\Trash) \"/\" \"Gel&APY-schte Elemente\""]),
+        ("CREATE Outgoing (USE (\\Sent))", &[]),
+        ("CREATE Stars (USE (\\Flagged))", &["NO [USEATTR] CREATE: "]),
+        ("LIST \"\" Stars", &["!Stars"]),
+        // a subscription below a folder that is gone with it
+        ("CREATE a/b", &[]),
+        ("SUBSCRIBE a/b", &[]),
+        ("DELETE a/b", &[]),
+        ("DELETE a", &[]),
+        (
+            "LIST (SUBSCRIBED RECURSIVEMATCH) \"\" %",
+            &["* LIST (\\NonExistent) \"/\" \"a\" (\"CHILDINFO\" (\"SUBSCRIBED\"))"],
+        ),
+        ("UNSUBSCRIBE a/b", &[]),
+        ("LSUB \"\" *", &["!a/b"]),
+    ];
+    play("folders", &server, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_name_is_one_folder_in_any_letters_and_at_any_depth() {
+    let server = Server::start().await;
+    let deep = ["level"; 40].join("/");
+    let too_deep = ["l"; 65].join("/");
+    let mut client = server.sign_on("ada").await;
+    for (command, expected) in [
+        // a Mac writes an accent of its own, others one letter
+        ("CREATE \"cafe&AwE-\"".to_owned(), "OK"),
+        ("CREATE \"caf&AOk-\"".into(), "NO [ALREADYEXISTS]"),
+        ("LIST \"\" caf*".into(), "\"caf&AOk-\""),
+        ("SELECT \"cafe&AwE-\"".into(), "OK [READ-WRITE]"),
+        ("SELECT \"caf\u{e9}\"".into(), "OK [READ-WRITE]"),
+        (format!("CREATE {deep}"), "OK"),
+        (format!("CREATE {too_deep}"), "NO [LIMIT] limit exceeded: 64 levels in a folder name"),
+        ("SELECT R&D".into(), "NO [CANNOT]"),
+        ("SELECT INBOX".into(), "OK"),
+        ("FETCH 1 FLAGZ".into(), "BAD FETCH: unknown FETCH item at \"FLAGZ\""),
+        ("STORE 1 +FLAGS \\Important".into(), "BAD there is no flag \\Important, only "),
+    ] {
+        let answer = client.command(&command).await;
+        assert!(answer.last().contains(expected) || answer.has(expected), "{command}: {answer}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn flags_tell_the_keywords_in_use_and_modseqs_where_they_begin() {
+    let server = furnished().await;
+    let steps: &[Step] = &[
+        ("SELECT INBOX", &["* FLAGS (\\Answered \\Flagged \\Deleted \\Seen \\Draft)\r\n"]),
+        ("STORE 1 +FLAGS (Work)", &["\\Draft Work)\r\n", "\\Draft Work \\*)]"]),
+        ("STORE 1 +FLAGS.SILENT (work Later)", &["\\Draft Work Later)\r\n"]),
+        ("STORE 1 -FLAGS (Work)", &["!* FLAGS"]),
+        ("SELECT INBOX", &["* FLAGS (\\Answered \\Flagged \\Deleted \\Seen \\Draft Later)\r\n"]),
+        ("EXAMINE INBOX", &["Later)\r\n", "[PERMANENTFLAGS ()]"]),
+        ("FETCH 1 MODSEQ", &["* OK [HIGHESTMODSEQ ", "* 1 FETCH (MODSEQ ("]),
+        ("FETCH 1 MODSEQ", &["!HIGHESTMODSEQ"]),
+    ];
+    play("keywords", &server, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_part_with_a_nul_can_be_read_by_everybody() {
+    let server = Server::start().await;
+    let mut client = server.sign_on("ada").await;
+    let message = b"Subject: x\r\nMIME-Version: 1.0\r\nContent-Type: application/x\r\n\
+        Content-Transfer-Encoding: binary\r\n\r\na\0b";
+    client.send(format!("a APPEND INBOX ~{{{}+}}\r\n", message.len()).as_bytes()).await;
+    client.send(message).await;
+    client.send(b"\r\n").await;
+    assert!(client.answer("a").await.ok());
+    assert!(client.command("SELECT INBOX").await.ok());
+    let whole = client.command("FETCH 1 (RFC822.SIZE BODY.PEEK[])").await;
+    assert!(
+        !whole.has("\0") && whole.has("Content-Transfer-Encoding: base64\r\n\r\nYQBi)"),
+        "{whole}"
+    );
+    let size = whole.0.split("RFC822.SIZE ").nth(1).unwrap().split(' ').next().unwrap();
+    assert!(whole.has(&format!("BODY[] {{{size}}}")), "{whole}");
+    for (command, expected) in [
+        ("FETCH 1 BODYSTRUCTURE", "\"base64\" 4 "),
+        ("FETCH 1 BODY.PEEK[1]", "BODY[1] {4}\r\nYQBi)"),
+        ("FETCH 1 BINARY.PEEK[1]", "BINARY[1] ~{3}\r\na\0b)"),
+        ("FETCH 1 BINARY.SIZE[1]", "BINARY.SIZE[1] 3)"),
+    ] {
+        let answer = client.command(command).await;
+        assert!(answer.has(expected), "{command}: {answer}");
+    }
+}
+
+/// An older release took all up to the empty line for the header, and stored that.
+#[tokio::test(flavor = "multi_thread")]
+async fn stored_mail_of_an_older_release_is_the_same_for_each_question() {
+    let server = Server::start().await;
+    let message = b"Subject: x\r\ntext\r\n\r\nmore\r\n";
+    let mut client = server.sign_on("ada").await;
+    server.deliver(server.ada, message).await;
+    let mut old = posthouse_store::Structure::parse(message);
+    (old.root.body, old.root.lines) = (20, 1);
+    server.set_structure(&old);
+    assert!(client.command("SELECT INBOX").await.ok());
+    for _ in 0..2 {
+        for (command, expected) in [
+            ("FETCH 1 BODYSTRUCTURE", "\"7bit\" 14 3 "),
+            ("FETCH 1 BODY.PEEK[HEADER]", "{12}\r\nSubject: x\r\n)"),
+            ("FETCH 1 (BODY.PEEK[HEADER] BODY.PEEK[1])", "BODY[1] {14}\r\ntext\r\n\r\nmore\r\n)"),
+        ] {
+            let answer = client.command(command).await;
+            assert!(answer.has(expected), "{command}: {answer}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stored_message_is_sent_as_it_is_with_a_nul_too() {
+    let server = Server::start().await;
+    let mut client = server.sign_on("ada").await;
+    server.deliver(server.ada, b"Subject: x\r\n\r\na\0b").await;
+    assert!(client.command("SELECT INBOX").await.ok());
+    let answer = client.command("FETCH 1 (BODY.PEEK[] BODY.PEEK[1])").await;
+    assert!(answer.has("{17}\r\nSubject: x\r\n\r\na\0b BODY[1] {3}\r\na\0b)"), "{answer}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_waits_hears_a_word_though_nothing_happens() {
+    let server = Server::with_rounds(Waits::STANDARD, Duration::from_millis(200)).await;
+    let mut client = server.sign_on("ada").await;
+    assert!(client.command("SELECT INBOX").await.ok());
+    client.send(b"i IDLE\r\n").await;
+    assert_eq!(client.line().await.as_deref(), Some("+ idling"));
+    for _ in 0..3 {
+        assert_eq!(client.line().await.as_deref(), Some("* OK still here"));
+    }
+    server.deliver(server.ada, MESSAGE).await;
+    while client.line().await.is_some_and(|line| line != "* 1 EXISTS") {}
+    client.send(b"done \n").await;
+    assert!(client.answer("i").await.ok());
+}

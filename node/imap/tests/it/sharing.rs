@@ -1,0 +1,273 @@
+//! Folders of colleagues, shared mailboxes and public folders.
+
+use posthouse_directory::{
+    Access, Account, AccountId, Actor, Change, Deputy, Kind, Share, State, User, fresh_id,
+};
+use posthouse_store::{MailboxId, Quota, Request};
+
+use crate::support::{Client, Server};
+
+const OFFER: &[u8] = b"Subject: =?utf-8?q?Angebot_f=C3=BCr_Sie?=\r\n\r\nsecret text\r\n";
+
+async fn change(server: &Server, change: Change) {
+    server.directory.change(Actor::System("test".into()), change).await.unwrap();
+}
+
+/// An account as which nobody signs on.
+async fn mailbox(server: &Server, name: &str, cause: &str) -> AccountId {
+    let ada = server.directory.account(AccountId(server.ada.0)).unwrap();
+    let (id, kind) = (AccountId(fresh_id()), Kind::User(User::default()));
+    let (name, state) = (name.to_owned(), State::Disabled(cause.into()));
+    let account = Account { id, name, state, kind, ..Account::clone(&ada) };
+    change(server, Change::PutAccount(Box::new(account))).await;
+    let request = Request::CreateMailbox { mailbox: MailboxId(id.0), quota: Quota::default() };
+    server.stores.request(request).await.unwrap();
+    id
+}
+
+/// Each command's answer has the text; after `!`, it has not.
+async fn play(client: &mut Client, steps: &[(&str, &str)]) {
+    for (command, text) in steps {
+        let answer = client.command(command).await;
+        match text.strip_prefix('!') {
+            Some(text) => assert!(answer.ok() && !answer.has(text), "{command}: {answer}"),
+            None => assert!(answer.has(text), "{command}: {text} is not in {answer}"),
+        }
+    }
+}
+
+/// Ada has a message in `Team`.
+async fn team() -> (Server, Client, Client) {
+    let server = Server::start().await;
+    let (mut ada, bob) = (server.sign_on("ada").await, server.sign_on("bob").await);
+    assert!(ada.command("CREATE Team").await.ok() && ada.append("Team", OFFER).await.ok());
+    (server, ada, bob)
+}
+
+#[tokio::test]
+async fn each_command_needs_its_right_and_what_is_not_shared_is_not_there() {
+    let (_server, mut ada, mut bob) = team().await;
+    play(&mut ada, &[("SETACL Drafts bob lr", " OK")]).await;
+    bob.append("INBOX", OFFER).await;
+    let commands = [
+        ("STATUS Shared/ada/{} (MESSAGES)", 1),
+        ("EXAMINE Shared/ada/{}", 1),
+        ("MYRIGHTS Shared/ada/{}", 1),
+        ("GETQUOTAROOT Shared/ada/{}", 1),
+        ("SUBSCRIBE Shared/ada/{}", 1),
+        ("APPEND Shared/ada/{} {1+}\r\nx", 2),
+        ("UID COPY 1 Shared/ada/{}", 2),
+        ("GETACL Shared/ada/{}", 3),
+        ("LISTRIGHTS Shared/ada/{} anyone", 3),
+        ("DELETEACL Shared/ada/{} anyone", 3),
+        ("CREATE Shared/ada/{}/New", 3),
+        ("RENAME Shared/ada/{}/New Shared/ada/{}/Old", 3),
+        ("DELETE Shared/ada/{}/Old", 3),
+    ];
+    for (level, rights) in ["\"\"", "lr", "lrswite", "lrswitekxa"].into_iter().enumerate() {
+        play(&mut ada, &[(&format!("SETACL Team bob@example.test {rights}"), " OK")]).await;
+        for (command, needs) in commands {
+            bob.command("SELECT INBOX").await;
+            let answer = bob.command(&command.replace("{}", "Team")).await;
+            assert_eq!(answer.ok(), level >= needs, "{rights} {command}: {answer}");
+            if level == 0 {
+                let missing = bob.command(&command.replace("{}", "Nothing")).await;
+                let words = |answer: &str| answer.split_once(' ').unwrap().1.to_owned();
+                assert_eq!(words(answer.last()), words(missing.last()), "{command}");
+            }
+        }
+    }
+    play(&mut ada, &[("CREATE Team/Below/Own", " OK"), ("DELETEACL Team/Below/Own bob", " OK")])
+        .await;
+    play(
+        &mut bob,
+        &[
+            ("RENAME Shared/ada/Team/Below Shared/ada/Team/Away", "[NOPERM]"),
+            ("CREATE Shared/ada/Mine", "[NOPERM]"),
+            ("RENAME Shared/ada/Team/Below/x Mine", "[NONEXISTENT]"),
+            ("CREATE Shared/ada/Team/x", " OK"),
+            ("RENAME Shared/ada/Team/x Mine", "[CANNOT]"),
+            ("SETACL Shared/ada/Team ada lr", "the owner keeps all rights"),
+            ("SETACL Shared/ada/Team nobody lr", "has nobody called nobody"),
+            ("SETACL Shared/ada/Team -anyone lr", "no negative rights"),
+            ("SETACL Shared/ada/Team anyone w", "rights come in levels"),
+            ("SETACL Shared/ada/Team anyone z", " BAD"),
+            ("SETACL Shared/ada/Team @example.test lrs", "\"lr\""),
+            ("GETACL Shared/ada/Team", r#""@example.test" "lr""#),
+            (
+                "GETACL Shared/ada/Team",
+                r#"ACL "Shared/ada/Team" "ada@example.test" "lrswitedkxca""#,
+            ),
+            ("LIST \"\" *", "!ada/INBOX"),
+        ],
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn a_reader_sees_news_changes_nothing_and_is_put_out_when_the_right_goes() {
+    let (server, mut ada, mut bob) = team().await;
+    play(&mut bob, &[("CAPABILITY", " ACL RIGHTS=texk"), ("LIST \"\" *", "!Shared")]).await;
+    play(&mut ada, &[("SETACL Team bob lr", " OK"), ("SETACL Sent bob lr", " OK")]).await;
+    play(
+        &mut bob,
+        &[
+            ("NAMESPACE", r#"(("" "/")) (("Shared/" "/")) (("Public/" "/"))"#),
+            ("LIST \"\" %", r#"(\Noselect \HasChildren) "/" "Shared""#),
+            ("LIST \"\" Shared/*", r#"(\HasNoChildren) "/" "Shared/ada/Sent""#),
+            ("LSUB \"\" *", "Shared/ada/Team"),
+            ("UNSUBSCRIBE Shared/ada/Team", " OK"),
+            ("LSUB \"\" *", "!Shared/ada/Team"),
+            ("SELECT Shared/ada/Team", "[READ-ONLY]"),
+            ("FETCH 1 BODY[]", "secret text"),
+            ("FETCH 1 FLAGS", "!\\Seen"),
+            ("STORE 1 +FLAGS (\\Deleted)", " NO"),
+            ("MOVE 1 INBOX", " NO"),
+            ("SEARCH BODY secret", "* SEARCH 1"),
+            ("COPY 1 INBOX", "COPYUID"),
+            ("STATUS INBOX (MESSAGES)", "MESSAGES 1"),
+        ],
+    )
+    .await;
+    bob.send(b"i IDLE\r\n").await;
+    assert_eq!(bob.line().await.unwrap(), "+ idling");
+    ada.append("Team", OFFER).await;
+    assert_eq!(bob.line().await.unwrap(), "* 2 EXISTS");
+    play(&mut ada, &[("DELETEACL Team bob", " OK")]).await;
+    ada.append("Team", OFFER).await;
+    assert_eq!(bob.end().await, "* BYE the selected mailbox is no longer shared with you\n");
+
+    play(&mut ada, &[("SETACL Team bob lrswite", " OK"), ("CREATE Team/A/B", " OK")]).await;
+    let mut bob = server.sign_on("bob").await;
+    play(
+        &mut bob,
+        &[
+            ("MYRIGHTS Shared/ada/Team/A", "lrswited"),
+            ("MYRIGHTS Shared/ada/Team/A/B", "lrswited"),
+            ("SELECT Shared/ada/Team", "[READ-WRITE]"),
+        ],
+    )
+    .await;
+    play(&mut ada, &[("SETACL Team bob -w", " OK"), ("DELETE Team/A/B", " OK")]).await;
+    play(&mut bob, &[("STORE 1 +FLAGS (\\Deleted)", "[READ-ONLY]")]).await;
+    assert_eq!(server.directory.shares_of(AccountId(server.ada.0)).len(), 3);
+}
+
+#[tokio::test]
+async fn messages_move_between_mailboxes_whole_and_a_failed_copy_leaves_nothing() {
+    let (server, mut ada, mut bob) = team().await;
+    server.fill(server.ada, "Team", 1_200).await;
+    play(&mut ada, &[("SETACL Team bob lrswite", " OK")]).await;
+    let limit =
+        |items| Request::CreateMailbox { mailbox: server.bob, quota: Quota { bytes: None, items } };
+    server.stores.request(limit(Some(1_100))).await.unwrap();
+    play(
+        &mut bob,
+        &[
+            ("SELECT Shared/ada/Team", "1201 EXISTS"),
+            ("STORE 1 +FLAGS (\\Flagged mine)", " OK"),
+            ("COPY 1:* Nowhere", "[TRYCREATE]"),
+            ("COPY 1:* Archive", "[OVERQUOTA]"),
+            ("STATUS Archive (MESSAGES)", "MESSAGES 0"),
+        ],
+    )
+    .await;
+    server.stores.request(limit(None)).await.unwrap();
+    play(
+        &mut bob,
+        &[
+            ("MOVE 1:* INBOX", "1:1201 1:1201] moved"),
+            ("STATUS Shared/ada/Team (MESSAGES)", "MESSAGES 0"),
+            ("EXAMINE INBOX", "1201 EXISTS"),
+            ("FETCH 1 (FLAGS BODY[])", "\\Flagged mine"),
+            ("FETCH 1 BODY[]", std::str::from_utf8(OFFER).unwrap()),
+        ],
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn members_of_a_shared_mailbox_see_who_did_what_and_cannot_change_that() {
+    let server = Server::start().await;
+    let info = mailbox(&server, "info", State::SHARED).await;
+    for who in [server.ada, server.bob] {
+        change(&server, Deputy { owner: info, who: AccountId(who.0) }.set(true)).await;
+    }
+    server.deliver(MailboxId(info.0), OFFER).await;
+    let mut ada = server.sign_on("ada").await;
+    play(
+        &mut ada,
+        &[
+            ("SELECT Shared/info/INBOX", "[READ-WRITE]"),
+            ("STORE 1 +FLAGS (\\Seen)", " OK"),
+            ("STORE 1 +FLAGS (\\Answered)", " OK"),
+            ("STORE 1 +FLAGS (\\Answered)", " OK"),
+            ("CREATE Shared/info/Done", " OK"),
+        ],
+    )
+    .await;
+    // as the mailbox itself, the way of Exchange
+    let mut bob = server.sign_on("bob/info").await;
+    play(
+        &mut bob,
+        &[
+            ("SELECT INBOX", " OK"),
+            ("MOVE 1 Done", " OK"),
+            ("SELECT \"Who did what\"", "[READ-ONLY]"),
+            ("SEARCH ALL", "* SEARCH 1 2\r"),
+            ("SEARCH FROM ada SUBJECT \"Answered: Angebot\"", "* SEARCH 1\r"),
+            ("SEARCH FROM bob SUBJECT \"Moved to Done\"", "* SEARCH 2\r"),
+            ("DELETE \"Who did what\"", "[NOPERM]"),
+            ("RENAME \"Who did what\" Gone", "[NOPERM]"),
+            ("APPEND \"Who did what\" {1+}\r\nx", "[NOPERM]"),
+        ],
+    )
+    .await;
+    play(
+        &mut ada,
+        &[
+            ("SELECT \"Shared/info/Who did what\"", "[READ-ONLY]"),
+            ("FETCH 1 BODY[TEXT]", "- Angebot für Sie"),
+            ("DELETE \"Shared/info/Who did what\"", "[NOPERM]"),
+        ],
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn public_folders_are_made_by_who_manages_them_and_hide_no_own_folder() {
+    let server = Server::start().await;
+    let public = mailbox(&server, "public-folders", State::PUBLIC).await;
+    let (mut ada, mut bob) = (server.sign_on("ada").await, server.sign_on("bob").await);
+    play(&mut bob, &[("CREATE Public/Archive", " OK")]).await;
+    bob.append("Public/Archive", b"Subject: mine\r\n\r\n").await;
+    change(&server, Share::set(public, Share::ALL, AccountId(server.ada.0), Some(Access::Own)))
+        .await;
+    play(
+        &mut ada,
+        &[
+            ("CREATE Public/News", " OK"),
+            ("CREATE Public/Archive", " OK"),
+            ("GETACL Public/News", r#"ACL "Public/News" "@example.test" "lr""#),
+            ("LIST \"\" *", "!public-folders"),
+            ("CREATE Public/A", " OK"),
+            ("RENAME Public/A Public/New/A", " OK"),
+            ("GETACL Public/New", "@example.test"),
+        ],
+    )
+    .await;
+    ada.append("Public/News", OFFER).await;
+    play(
+        &mut bob,
+        &[
+            ("LIST \"\" Public/%", "Public/News"),
+            ("SELECT Public/News", "[READ-ONLY]"),
+            ("FETCH 1 BODY[]", "secret text"),
+            ("SELECT Public/Archive", "[READ-WRITE]"),
+            ("FETCH 1 BODY[]", "Subject: mine"),
+            ("CREATE Public/News/More", "[NOPERM]"),
+            ("CREATE Public/2027/May", " OK"),
+        ],
+    )
+    .await;
+}

@@ -1,0 +1,198 @@
+//! The attacks of the reliability catalogue that concern POP3.
+
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
+
+use posthouse_pop3::{codec::limits::Waits, serve::Terms};
+
+use crate::support;
+use crate::support::Server;
+
+/// A3: what is sent before the handshake is never taken for what comes under it.
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_injected_before_tls_close_the_connection() {
+    let server = Server::start().await;
+    for behind in ["NOOP\r\n", "USER ada\r\n", "x"] {
+        let mut c = server.connect_clear().await;
+        c.send(format!("STLS\r\n{behind}").as_bytes()).await;
+        assert_eq!(c.end().await, "", "{behind:?}");
+    }
+}
+
+/// A14: hostile lines, before and after sign-on, end at a stated limit, and others are served.
+#[tokio::test(flavor = "multi_thread")]
+async fn hostile_lines_are_refused_and_harm_nobody_else() {
+    let server = Server::start().await;
+    server.deliver(server.ada, b"Subject: x\r\n\r\nhello\r\n").await;
+    let long = "x".repeat(2_000);
+    let million = vec![b'A'; 1 << 20];
+    for (wire, expected) in [
+        (long.clone().into_bytes(), "-ERR the line is too long"),
+        ([b"AUTH PLAIN ".to_vec(), million.clone()].concat(), "-ERR the line is too long"),
+        (format!("USER {long}").into_bytes(), "-ERR the line is too long"),
+        (b"USER a\0b\r\nPASS x".to_vec(), "-ERR malformed sign-on"),
+        (b"\xff\xfe\r\nNOOP".to_vec(), "-ERR the line is not UTF-8"),
+        (b"XYZZY\r\n".repeat(30), "-ERR unknown command"),
+        (b"GET / HTTP/1.1\r\nHost: x\r\n".to_vec(), "-ERR unknown command"),
+        ([b"AUTH PLAIN\r\n".to_vec(), million].concat(), "-ERR the line is too long"),
+    ] {
+        let mut c = server.connect().await;
+        // the server may close while this is still being sent
+        let _ = tokio::io::AsyncWriteExt::write_all(&mut c.stream, &wire).await;
+        let _ = tokio::io::AsyncWriteExt::write_all(&mut c.stream, b"\r\nQUIT\r\n").await;
+        let seen = c.end().await;
+        assert!(seen.contains(expected), "{expected}: {seen}");
+        assert!(seen.len() < 4_000, "{} bytes", seen.len());
+    }
+    let mut c = server.sign_on("ada").await;
+    for line in ["RETR 4294967297", "RETR 0", "TOP 1 -1", "LIST 1 1", "DELE 2", "UIDL x", "TOP 9 9"]
+    {
+        assert!(c.say(line).await.starts_with("-ERR"), "{line}");
+    }
+    assert_eq!(c.lines("TOP 1 4294967295").await.last().map(String::as_str), Some("hello"));
+}
+
+/// A14: a hundred sessions at once for one mailbox, each of which would fetch and delete everything.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hundred_sessions_at_once_get_each_message_once() {
+    let server = std::sync::Arc::new(Server::start().await);
+    for number in 0..20 {
+        server.deliver(server.ada, format!("Subject: {number}\r\n\r\n").as_bytes()).await;
+    }
+    let begin = Instant::now();
+    let mut tasks = tokio::task::JoinSet::new();
+    for _ in 0..100 {
+        let server = server.clone();
+        tasks.spawn(async move {
+            let mut c = server.connect().await;
+            let answer = c.sign_on("ada").await;
+            if !answer.starts_with("+OK") {
+                assert!(answer.starts_with("-ERR [IN-USE]"), "{answer}");
+                return vec![];
+            }
+            let ids = c.lines("UIDL").await;
+            for number in 1..ids.len() {
+                assert!(c.say(&format!("DELE {number}")).await.starts_with("+OK"));
+            }
+            assert!(c.say("QUIT").await.starts_with("+OK"));
+            ids[1..].iter().map(|line| line.split_once(' ').unwrap().1.to_owned()).collect()
+        });
+    }
+    let (mut seen, mut got) = (BTreeSet::new(), 0);
+    while let Some(ids) = tasks.join_next().await {
+        let ids = ids.unwrap();
+        got += ids.len();
+        seen.extend(ids);
+    }
+    println!("100 sessions: {:?}", begin.elapsed());
+    assert_eq!((got, seen.len()), (20, 20));
+    assert!(server.uids(server.ada).await.is_empty());
+}
+
+/// A14: mail that comes and goes while sessions begin and end never changes what a unique identifier stands for.
+#[tokio::test(flavor = "multi_thread")]
+async fn unique_ids_stand_for_the_same_message_whatever_happens_meanwhile() {
+    let server = std::sync::Arc::new(Server::start().await);
+    let deliveries = tokio::spawn({
+        let server = server.clone();
+        async move {
+            for number in 0..60 {
+                let text = format!("Subject: {number}\r\n\r\n");
+                server.deliver(server.ada, text.as_bytes()).await;
+            }
+        }
+    });
+    let mut known = std::collections::BTreeMap::new();
+    let mut deleted = BTreeSet::new();
+    loop {
+        let is_last = deliveries.is_finished();
+        let mut c = server.sign_on("ada").await;
+        let ids = c.lines("UIDL").await;
+        for line in &ids[1..] {
+            let (number, id) = line.split_once(' ').unwrap();
+            let top = c.lines(&format!("TOP {number} 0")).await[1].clone();
+            assert!(!deleted.contains(id), "{id} is back");
+            let before = known.insert(id.to_owned(), top.clone());
+            assert!(before.is_none_or(|before| before == top), "{id}");
+            // every second one goes
+            if known.len() % 2 == 0 {
+                c.say(&format!("DELE {number}")).await;
+                deleted.insert(id.to_owned());
+            }
+        }
+        assert!(c.say("QUIT").await.starts_with("+OK"));
+        if is_last {
+            break;
+        }
+    }
+    deliveries.await.unwrap();
+    assert_eq!(known.len(), 60);
+    assert_eq!(server.uids(server.ada).await.len(), 60 - deleted.len());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_address_has_a_bounded_number_of_connections() {
+    let server = Server::start().await;
+    server.set("sessions.per_address", "5").await;
+    let mut open = Vec::new();
+    for _ in 0..5 {
+        open.push(server.connect_clear().await);
+    }
+    let mut refused = server.connect_clear().await;
+    assert!(refused.greeting.starts_with("-ERR [SYS/TEMP] too many"), "{}", refused.greeting);
+    assert_eq!(refused.end().await, "");
+    open.clear();
+    let deadline = Instant::now() + support::PATIENCE;
+    while !server.connect_clear().await.greeting.starts_with("+OK") {
+        assert!(Instant::now() < deadline);
+    }
+}
+
+/// A50: who says nothing, or takes nothing, is gone in time; the mailbox is free again, and nothing was deleted.
+#[tokio::test(flavor = "multi_thread")]
+async fn silent_and_slow_clients_are_gone_in_time() {
+    let short = Duration::from_millis(700);
+    let waits =
+        Waits { before: short, sign_on: short, idle: short, write: short, ..Waits::STANDARD };
+    let server = Server::with(waits, Terms::STANDARD).await;
+    server.deliver(server.ada, &[b'x'; 8 << 20]).await;
+    let begin = Instant::now();
+    let mut silent = server.connect_clear().await;
+    let mut half = server.connect().await;
+    half.send(b"USER a").await;
+    let mut signed_on = server.sign_on("bob").await;
+    let mut taking = server.sign_on("ada").await;
+    taking.say("DELE 1").await;
+    taking.say("RSET").await;
+    taking.send(b"RETR 1\r\n").await;
+    assert_eq!(silent.end().await, "");
+    assert_eq!(half.end().await, "");
+    assert_eq!(signed_on.end().await, "");
+    while server.gate.connections() > 0 {
+        assert!(
+            begin.elapsed() < Duration::from_secs(10),
+            "{} are left",
+            server.gate.connections()
+        );
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    let mut again = server.sign_on("ada").await;
+    assert!(again.say("STAT").await.starts_with("+OK 1 "));
+}
+
+/// A4 and A29: unknown names and wrong passwords get the same words.
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_to_sign_ons_tell_no_names() {
+    let server = Server::start().await;
+    let mut seen = BTreeSet::new();
+    for name in ["ada", "nobody", "ada@example.test", "*", ""] {
+        let mut c = server.connect().await;
+        let user = c.say(&format!("USER {name}")).await;
+        if user.starts_with("+OK") {
+            seen.insert((user, c.say("PASS wrong").await));
+        }
+    }
+    assert_eq!(seen.len(), 1, "{seen:?}");
+}

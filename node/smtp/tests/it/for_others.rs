@@ -1,0 +1,64 @@
+//! Members answer as a shared mailbox, and deputies write for a colleague.
+
+use posthouse_directory::{AccountId, Actor, Change, Deputy, State};
+use posthouse_store::Deed;
+
+use crate::support;
+use crate::support::Site;
+
+async fn change(site: &Site, change: Change) {
+    site.directory.change(Actor::System("test".into()), change).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn who_acts_for_somebody_sends_from_his_address_and_he_has_it_among_his_sent_mail() {
+    let site = Site::new().await;
+    let [anna, ben] = ["anna", "ben"].map(|name| AccountId(site.mailbox(name).0));
+    let mut client = site.signed_on("anna").await;
+    let from_ben = "From: Ben <ben@example.test>\r\nSubject: offer\r\n\r\nHere it is.\r\n";
+    let refused = client.mail("anna@example.test", &["anna@example.test"], from_ben).await;
+    assert!(refused.starts_with("55"), "{refused}");
+
+    change(&site, Deputy { owner: ben, who: anna }.set(true)).await;
+    let hidden = format!("Sender: ben@example.test\r\n{from_ben}");
+    let refused = client.mail("ben@example.test", &["anna@example.test"], &hidden).await;
+    assert!(refused.contains("his own address as Sender"), "{refused}");
+    let sent = client.mail("ben@example.test", &["ben@example.test"], from_ben).await;
+    assert!(sent.starts_with("250"), "{sent}");
+    site.wait_for_spool(|spool| spool.is_empty()).await;
+    for folder in ["INBOX", "Sent"] {
+        let messages = site.folder("ben", folder).await;
+        assert_eq!(messages.len(), 1, "{folder}");
+        assert!(messages[0].contains("\r\nSender: <anna@example.test>\r\n"), "{messages:?}");
+    }
+
+    let state = State::Disabled(State::SHARED.into());
+    change(&site, Change::SetState { account: ben, state }).await;
+    change(&site, Deputy { owner: ben, who: anna }.set(true)).await;
+    let mut events = site.stores.events();
+    let sent = client.mail("ben@example.test", &["anna@example.test"], from_ben).await;
+    assert!(sent.starts_with("250"), "{sent}");
+    let got = site.wait_for_inbox("anna", 1).await;
+    assert!(!got[0].contains("Sender:"), "{got:?}");
+    site.wait_for_spool(|spool| spool.is_empty()).await;
+    assert_eq!((site.folder("ben", "Sent").await.len(), site.inbox("ben").await.len()), (2, 1));
+    let noted = async {
+        loop {
+            let (mailbox, name) = (site.mailbox("ben"), Deed::FOLDER.to_owned());
+            let found = site.stores.request(posthouse_store::Request::Folder { mailbox, name });
+            if matches!(found.await.unwrap(), posthouse_store::Response::Folder(one) if one.exists > 0)
+            {
+                return site.folder("ben", Deed::FOLDER).await;
+            }
+            let _ = events.recv().await;
+        }
+    };
+    let noted = tokio::time::timeout(support::PATIENCE, noted).await.unwrap();
+    assert!(
+        noted[0].contains("anna@example.test") && noted[0].contains("Sent\r\n- offer"),
+        "{noted:?}"
+    );
+
+    change(&site, Deputy { owner: ben, who: anna }.set(false)).await;
+    assert!(client.command("MAIL FROM:<ben@example.test>").await.starts_with("55"));
+}

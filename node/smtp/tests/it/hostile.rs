@@ -1,0 +1,100 @@
+//! Messages that are made to cost much, or to seem what they are not.
+
+use std::time::{Duration, Instant};
+
+use posthouse_directory::key;
+
+use crate::support::Site;
+
+const TO: &[&str] = &["anna@example.test"];
+/// Far more than any of them may take, on a busy machine too.
+const LONG: Duration = Duration::from_secs(20);
+
+fn mail(from: &str, more: &str) -> String {
+    format!(
+        "Received: from mx.good.test (mx.good.test [192.0.2.1]) by relay.test with ESMTP\r\n{from}{more}"
+    )
+}
+
+async fn site() -> Site {
+    let site = Site::new().await;
+    site.set(key::SMTP_TRUSTED_NETWORKS, "\"127.0.0.1\"").await;
+    site.dns.text("good.test", "v=spf1 ip4:192.0.2.1 -all");
+    site.dns.text("_dmarc.good.test", "v=DMARC1; p=reject");
+    site.dns.text("_dmarc.bank.test", "v=DMARC1; p=reject");
+    site
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn messages_that_are_made_to_cost_much_are_kept_and_cost_little() {
+    let site = site().await;
+    let nested: String = (0..10_000)
+        .map(|level| {
+            format!("Content-Type: multipart/mixed; boundary=b{level}\r\n\r\n--b{level}\r\n")
+        })
+        .collect();
+    let parts = format!(
+        "Content-Type: multipart/mixed; boundary=b\r\n\r\n{}--b--\r\n",
+        "--b\r\nContent-Disposition: attachment; filename=a\r\n\r\nx\r\n".repeat(100_000)
+    );
+    let continued: String = (0..20_000).map(|at| format!(";\r\n filename*{at}*=%41")).collect();
+    let continued = format!(
+        "Content-Type: application/x\r\nContent-Disposition: attachment{continued}\r\n\r\nx\r\n"
+    );
+    let signed = "DKIM-Signature: v=1; a=rsa-sha256; d=good.test; s=x; h=from; bh=YQ==; b=YQ==\r\n"
+        .repeat(500);
+    let boundary =
+        format!("Content-Type: multipart/mixed; boundary=\"{}\"\r\n\r\nx\r\n", "b".repeat(100_000));
+    for (number, more) in
+        [nested, parts, continued, format!("{signed}\r\nx\r\n"), boundary].into_iter().enumerate()
+    {
+        let text = mail("From: a@good.test\r\nDate: Thu, 24 Dec 2026 10:00:00 +0000\r\n", &more);
+        let begun = Instant::now();
+        let reply = site.transfer().await.mail("a@good.test", TO, &text).await;
+        assert!(reply.starts_with("250"), "{number}: {reply}");
+        assert!(begun.elapsed() < LONG, "{number}: {:?}", begun.elapsed());
+    }
+    let kept = site.inbox("anna").await.len() + site.folder("anna", "Junk").await.len();
+    assert_eq!(kept, 5);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nobody_seems_to_be_somebody_else_by_writing_from_oddly() {
+    let site = site().await;
+    for from in [
+        "From: a@good.test\r\nFrom: a@bank.test\r\n",
+        "From: a@bank.test\r\nFrom: a@good.test\r\n",
+        "From: a@good.test, a@bank.test\r\n",
+        "From: a@bank.test (a@good.test)\r\n",
+        "From: \"a@good.test\" <a@bank.test>\r\n",
+        "From: <@good.test:a@bank.test>\r\n",
+        "FROM\t: a@bank.test\r\n",
+    ] {
+        let reply = site
+            .transfer()
+            .await
+            .mail("a@good.test", TO, &mail(from, "Subject: x\r\n\r\nx\r\n"))
+            .await;
+        let inbox = site.inbox("anna").await;
+        let trusted = inbox.iter().any(|text| text.contains("dmarc=pass"));
+        assert!(!trusted || !reply.starts_with("250"), "{from:?}: {reply} {inbox:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn records_without_end_end() {
+    let site = site().await;
+    for number in 0..40 {
+        let next = number + 1;
+        site.dns.text(
+            &format!("s{number}.endless.test"),
+            &format!("v=spf1 include:s{next}.endless.test a:x{next}.endless.test -all"),
+        );
+    }
+    let begun = Instant::now();
+    let text = mail("From: a@s0.endless.test\r\n", "Subject: x\r\n\r\nx\r\n");
+    let reply = site.transfer().await.mail("a@s0.endless.test", TO, &text).await;
+    assert!(reply.starts_with("250") && begun.elapsed() < LONG, "{reply}");
+    let found = [site.inbox("anna").await, site.folder("anna", "Junk").await].concat();
+    assert!(found[0].contains("spf=permerror"), "{found:?}");
+}

@@ -1,0 +1,299 @@
+//! Short conversations with next hops that do not do as the RFCs say, or have troubles of their own.
+
+use std::{net::SocketAddr, time::Duration};
+
+use posthouse_cluster::GroupId;
+use posthouse_smtp::{Resolver, Timeouts};
+use posthouse_store::{Request, SpoolEntry};
+
+use crate::support::{Dns, NextHop, Script, Site, Way, next_hop::POLITE};
+
+const WITH_TLS: &[&str] = &["hop.test", "STARTTLS", "8BITMIME", "PIPELINING"];
+
+async fn submit(site: &Site, to: &[&str]) {
+    let mut client = site.signed_on("anna").await;
+    let text = "From: anna@example.test\r\nSubject: hello\r\n\r\nHow are you?\r\n";
+    let reply = client.mail_again("anna@example.test", to, text).await;
+    assert!(reply.starts_with("250"), "{reply}");
+}
+
+async fn with_hop(script: Script) -> (Site, NextHop) {
+    let site = Site::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, script).await;
+    (site, hop)
+}
+
+/// What the queue says about its first recipient after so many attempts.
+async fn error_after(site: &Site, attempts: u32) -> String {
+    let tried = |spool: &[SpoolEntry]| {
+        spool.first().is_some_and(|entry| entry.recipients[0].attempts == attempts)
+    };
+    site.wait_for_spool(tried).await[0].recipients[0].last_error.clone().unwrap_or_default()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn who_hangs_up_on_wrong_addresses_gets_the_mail_for_the_others() {
+    for extensions in [POLITE.extensions, &["hop.test"]] {
+        let rcpt = &[("gone", "550 5.1.1 no such user")];
+        let script = Script { extensions, rcpt, last: Some("550"), ..POLITE };
+        let (site, hop) = with_hop(script).await;
+        let names = ["anna", "gone1", "gone2", "ben", "gone3", "eve"];
+        let to = names.map(|name| format!("{name}@partner.test"));
+        submit(&site, &to.each_ref().map(String::as_str)).await;
+        site.wait_for_spool(<[_]>::is_empty).await;
+        let inbox = site.wait_for_inbox("anna", 3).await;
+        let reported: String = inbox.concat();
+        for name in names {
+            let gone = name.starts_with("gone");
+            let text = format!(
+                "Final-Recipient: rfc822; {name}@partner.test\r\nAction: failed\r\nStatus: 5.1.1"
+            );
+            assert_eq!(reported.contains(&text), gone, "{name}: {reported}");
+        }
+        // once each
+        let commands = hop.commands().join("\n");
+        let texts = hop.seen.lock().unwrap().texts.len();
+        assert!((1..=3).contains(&texts), "{commands}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn who_hangs_up_on_each_wrong_address_is_not_called_without_end() {
+    let rcpt = &[("gone", "550 5.1.1 no such user")];
+    let (site, hop) = with_hop(Script { rcpt, last: Some("550"), ..POLITE }).await;
+    let to: Vec<String> = (0..30).map(|n| format!("gone{n}@partner.test")).collect();
+    submit(&site, &to.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let tried = |spool: &[SpoolEntry]| {
+        spool.first().is_some_and(|entry| entry.recipients.iter().all(|state| state.attempts == 1))
+    };
+    let left = site.wait_for_spool(tried).await[0].recipients.len();
+    let connections = hop.seen.lock().unwrap().connections;
+    assert_eq!((connections, left), (21, 9));
+    site.pass(Duration::from_secs(120));
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(hop.seen.lock().unwrap().connections, 30);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn whom_a_host_cannot_take_does_not_hold_up_the_others() {
+    // it has no TLS at the moment, so that nothing is final
+    let (site, hop) = with_hop(Script { extensions: WITH_TLS, ..POLITE }).await;
+    let mut client = site.signed_on("anna").await;
+    client.expect("MAIL FROM:<anna@example.test> SMTPUTF8", 250).await;
+    client.expect("RCPT TO:<jürgen@partner.test>", 250).await;
+    client.expect("RCPT TO:<friend@partner.test>", 250).await;
+    client.expect("DATA", 354).await;
+    client.send(b"From: anna@example.test\r\n\r\nHello\r\n").await;
+    client.expect(".", 250).await;
+    hop.wait(1).await;
+    let error = error_after(&site, 1).await;
+    assert!(error.contains("SMTPUTF8"), "{error}");
+    let asked = |command: &String| command.starts_with("MAIL") || command.starts_with("RCPT");
+    let commands: Vec<String> = hop.commands().into_iter().filter(asked).collect();
+    assert_eq!(commands, ["MAIL FROM:<anna@example.test>", "RCPT TO:<friend@partner.test>"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_handshake_that_fails_once_is_tried_again() {
+    let clear = Some("530 5.7.0 Must issue a STARTTLS command first");
+    let script = Script { extensions: WITH_TLS, tls: true, bad_handshakes: 1, clear, ..POLITE };
+    let (site, hop) = with_hop(script).await;
+    submit(&site, &["friend@partner.test"]).await;
+    let error = error_after(&site, 1).await;
+    assert!(error.contains("the TLS handshake failed"), "{error}");
+    assert!(!hop.commands().iter().any(|command| command.starts_with("MAIL")));
+    site.pass(Duration::from_secs(120));
+    hop.wait(1).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(hop.seen.lock().unwrap().handshakes, 1);
+    assert!(site.inbox("anna").await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn clear_text_comes_after_handshakes_that_go_on_failing_and_ends_nothing() {
+    let script = Script { extensions: WITH_TLS, tls: true, bad_handshakes: 99, ..POLITE };
+    let (site, hop) = with_hop(script.clone()).await;
+    site.dns.domain("strict.test", "127.0.0.3");
+    let clear = Some("530 5.7.0 Must issue a STARTTLS command first");
+    let _strict = NextHop::start("127.0.0.3", site.remote_port, Script { clear, ..script }).await;
+    submit(&site, &["friend@partner.test"]).await;
+    error_after(&site, 1).await;
+    assert!(hop.seen.lock().unwrap().texts.is_empty());
+    site.pass(Duration::from_secs(120));
+    hop.wait(1).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+    submit(&site, &["friend@strict.test"]).await;
+    error_after(&site, 1).await;
+    site.pass(Duration::from_secs(120));
+    let error = error_after(&site, 2).await;
+    assert!(error.starts_with("530 5.7.0 Must issue"), "{error}");
+    assert!(site.inbox("anna").await.is_empty(), "nothing is final");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn messages_that_come_later_do_not_keep_an_older_one_from_going_in_clear() {
+    let script = Script { extensions: WITH_TLS, tls: true, bad_handshakes: 99, ..POLITE };
+    let (site, hop) = with_hop(script).await;
+    submit(&site, &["first@partner.test"]).await;
+    error_after(&site, 1).await;
+    let first = site.spool().await.remove(0);
+    let due = first.accepted.after(Duration::from_secs(110));
+    let later = Request::SpoolUpdate { id: first.id, outcomes: Vec::new(), due, report: None };
+    site.stores.request_in(GroupId(1), later).await.unwrap();
+    site.pass(Duration::from_secs(100));
+    submit(&site, &["second@partner.test"]).await;
+    site.wait_for_spool(|spool| spool.len() == 2 && spool[1].recipients[0].attempts == 1).await;
+    assert_eq!(hop.seen.lock().unwrap().bad_handshakes, 2);
+    site.pass(Duration::from_secs(15));
+    hop.wait(1).await;
+    assert!(hop.commands().iter().any(|command| command.starts_with("RCPT TO:<first@")));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_message_that_was_taken_is_not_sent_again() {
+    let end = &["250 ok\n", "250-queued\r\n451 as 17", "250", "250ok", "250-ok\r\nas 17\r\n250 ok"];
+    let (site, hop) = with_hop(Script { end, ..POLITE }).await;
+    for count in 1..=end.len() {
+        submit(&site, &["friend@partner.test"]).await;
+        hop.wait(count).await;
+        site.wait_for_spool(<[_]>::is_empty).await;
+    }
+    assert_eq!(hop.seen.lock().unwrap().texts.len(), end.len());
+    assert!(site.inbox("anna").await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_mx_names_decides() {
+    let (site, hop) = with_hop(POLITE).await;
+    for (domain, host) in [
+        ("gone.test", "mx1.gone.test"),
+        ("gone.test", "mx2.gone.test"),
+        ("parked.test", "nothing.test"),
+        ("unknown.test", "gone.test"),
+        ("unknown.test", "mx.broken.test"),
+        ("literal.test", "127.0.0.2"),
+        ("alias.test", "other.alias.test"),
+        ("half.test", "missing.half.test"),
+        ("half.test", "mx.partner.test"),
+    ] {
+        site.dns.mx(domain, 10, host);
+    }
+    site.dns.host("nothing.test", "0.0.0.0");
+    site.dns.cname("other.alias.test", "mx.partner.test");
+    for (count, domain) in ["literal.test", "alias.test", "half.test"].into_iter().enumerate() {
+        submit(&site, &[&format!("friend@{domain}")]).await;
+        hop.wait(count + 1).await;
+        site.wait_for_spool(<[_]>::is_empty).await;
+    }
+    for (count, domain) in ["gone.test", "parked.test"].into_iter().enumerate() {
+        submit(&site, &[&format!("friend@{domain}")]).await;
+        let inbox = site.wait_for_inbox("anna", count + 1).await;
+        assert!(inbox[count].contains("Action: failed\r\nStatus: 5.4.4"), "{}", inbox[count]);
+    }
+    submit(&site, &["friend@unknown.test"]).await;
+    let error = error_after(&site, 1).await;
+    assert!(error.contains("DNS has no answer for a mail host"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn who_is_put_off_goes_on_to_the_next_host() {
+    let site = Site::new().await;
+    for (preference, host, address) in [(10, "first", "127.0.0.2"), (20, "second", "127.0.0.3")] {
+        let host = format!("{host}.partner.test");
+        site.dns.mx("partner.test", preference, &host);
+        site.dns.host(&host, address);
+    }
+    // its other address is not what is needed
+    site.dns.host("first.partner.test", "127.0.0.2");
+    let rcpt = &[("late", "451 4.3.0 come back"), ("gone", "550 5.1.1 no")];
+    let first = Script { rcpt, ..POLITE };
+    let first = NextHop::start("127.0.0.2", site.remote_port, first).await;
+    let second = NextHop::start("127.0.0.3", site.remote_port, POLITE).await;
+    submit(&site, &["late@partner.test", "gone@partner.test", "soon@partner.test"]).await;
+    first.wait(1).await;
+    second.wait(1).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+    let asked: Vec<String> =
+        second.commands().into_iter().filter(|command| command.starts_with("RCPT")).collect();
+    assert_eq!(asked, ["RCPT TO:<late@partner.test>"]);
+    assert_eq!(first.seen.lock().unwrap().connections, 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_refusal_in_the_middle_of_the_text_is_reported() {
+    let early = Some((100_000, "552 5.3.4 message too large"));
+    let (site, hop) = with_hop(Script { early, ..POLITE }).await;
+    let mut client = site.signed_on("anna").await;
+    let text = format!(
+        "From: anna@example.test\r\nSubject: x\r\n\r\n{}",
+        format!("{}\r\n", "x".repeat(70)).repeat(100_000)
+    );
+    client.mail_again("anna@example.test", &["friend@partner.test"], &text).await;
+    let report = site.wait_for_inbox("anna", 1).await.remove(0);
+    assert!(report.contains("Status: 5.3.4") && report.contains("552 5.3.4 message too large"));
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(hop.seen.lock().unwrap().connections, 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_word_of_a_host_outranks_addresses_without_an_answer() {
+    let (site, hop) = with_hop(Script { mail: "451 4.7.1 rate limited", ..POLITE }).await;
+    site.dns.host("mx.partner.test", "::1");
+    for preference in 11..20 {
+        let host = format!("mx{preference}.partner.test");
+        site.dns.mx("partner.test", preference, &host);
+        site.dns.host(&host, "127.0.0.2");
+    }
+    submit(&site, &["friend@partner.test"]).await;
+    assert_eq!(error_after(&site, 1).await, "451 4.7.1 rate limited");
+    assert_eq!(hop.seen.lock().unwrap().connections, 2, "two are enough");
+    // a host behind which we are the next one does not make a loop
+    site.dns.mx("backup.test", 10, "mx.partner.test");
+    site.dns.mx("backup.test", 20, "mirror.test");
+    site.dns.host("mirror.test", "127.0.0.3");
+    let mirror = Script { extensions: &["mail.example.test"], ..POLITE };
+    let _mirror = NextHop::start("127.0.0.3", site.remote_port, mirror).await;
+    submit(&site, &["friend@backup.test"]).await;
+    site.wait_for_spool(|spool| spool.len() == 2 && spool[1].recipients[0].attempts == 1).await;
+    assert!(site.inbox("anna").await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn name_servers_are_asked_in_their_order_and_followed() {
+    let (inside, outside) = loop {
+        let inside = Dns::at("127.0.0.2:0".parse().unwrap(), Duration::from_millis(300)).await;
+        let outside = SocketAddr::new("127.0.0.3".parse().unwrap(), inside.address.port());
+        if tokio::net::UdpSocket::bind(outside).await.is_ok() {
+            break (inside, Dns::at(outside, Duration::ZERO).await);
+        }
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("resolv.conf");
+    let write = |servers: &[&str]| {
+        let lines: String = servers.iter().map(|ip| format!("nameserver {ip}\n")).collect();
+        std::fs::write(&file, format!("search x.test\n{lines}options timeout:1 attempts:1\n"))
+            .unwrap();
+    };
+    write(&["127.0.0.2", "127.0.0.3"]);
+    let resolver = Resolver::of_file(&file, inside.address.port()).unwrap();
+    let way = Way { resolver: Some(resolver), ..Way::default() };
+    let site = Site::with_way(Timeouts::default(), way).await;
+    inside.domain("branch.test", "127.0.0.2");
+    outside.domain("branch2.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
+    submit(&site, &["friend@branch.test"]).await;
+    hop.wait(1).await;
+    // the one inside does not answer: what the other does not know may exist
+    write(&["127.0.0.9", "127.0.0.3"]);
+    submit(&site, &["friend@branch2.test"]).await;
+    hop.wait(2).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+    submit(&site, &["friend@branch.test"]).await;
+    let error = error_after(&site, 1).await;
+    assert!(error.contains("127.0.0.9"), "{error}");
+    assert!(site.inbox("anna").await.is_empty());
+    write(&["127.0.0.3"]);
+    submit(&site, &["friend@nowhere.test"]).await;
+    assert!(site.wait_for_inbox("anna", 1).await[0].contains("Status: 5.1.2"));
+}

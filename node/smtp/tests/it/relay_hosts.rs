@@ -1,0 +1,139 @@
+//! Mail for outside by a relay host.
+
+use posthouse_directory::{Actor, Pickup, Relay, RelayTls};
+
+use crate::support;
+use crate::support::{
+    NextHop, Script, Site,
+    next_hop::{POLITE, free_port},
+};
+
+const SECURE: Script = Script {
+    extensions: &["hop.test", "PIPELINING", "8BITMIME", "STARTTLS", "AUTH LOGIN PLAIN"],
+    tls: true,
+    ..POLITE
+};
+
+async fn set(site: &Site, relay: &Relay, password: &str) {
+    let password = site.auth.seal(Relay::SECRET_CONTEXT, password.as_bytes());
+    let relay = Relay { password, ..relay.clone() };
+    let change = Relay::set(None, Some(&relay));
+    site.directory.change(Actor::System("test".into()), change).await.unwrap();
+}
+
+async fn relay(site: &Site, script: Script) -> (NextHop, Relay) {
+    let port = free_port().await;
+    site.dns.host("relay.test", "127.0.0.3");
+    let hop = NextHop::start("127.0.0.3", port, script).await;
+    let relay = Relay {
+        host: "relay.test".into(),
+        port,
+        tls: RelayTls::StartTls,
+        ca: hop.certificate.clone(),
+        user: "company".into(),
+        password: Vec::new(),
+    };
+    (hop, relay)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn all_mail_for_outside_goes_by_the_relay_host_that_is_set() {
+    let site = Site::new().await;
+    let (hop, relay) = relay(&site, SECURE).await;
+    set(&site, &relay, "of the company").await;
+    // nobody has to know the domain here
+    site.signed_on("anna")
+        .await
+        .mail("anna@example.test", &["pal@far.test"], "Subject: x\r\n\r\nhello\r\n")
+        .await;
+    assert!(hop.wait(1).await[0].ends_with("hello\r\n"));
+    let commands = hop.commands();
+    let at = |start: &str| commands.iter().position(|line| line.starts_with(start)).unwrap();
+    assert!(
+        at("STARTTLS") < at("AUTH PLAIN") && at("AUTH PLAIN") < at("MAIL FROM:<anna@"),
+        "{commands:?}"
+    );
+    site.wait_for_spool(<[_]>::is_empty).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_relay_host_that_is_not_the_one_meant_gets_neither_password_nor_mail() {
+    let clear = Script { extensions: &["hop.test", "AUTH PLAIN"], tls: false, ..POLITE };
+    for (script, password, stranger, says) in [
+        (SECURE, "of the company", true, "invalid peer certificate"),
+        (SECURE, "wrong", false, "the sign-on as company is refused: 535"),
+        (clear, "of the company", false, "it offers no STARTTLS"),
+    ] {
+        let site = Site::new().await;
+        let (hop, mut relay) = relay(&site, script).await;
+        if stranger {
+            relay.ca = support::tls_of(&["relay.test"]).1;
+        }
+        set(&site, &relay, password).await;
+        site.signed_on("anna")
+            .await
+            .mail("anna@example.test", &["pal@far.test"], "Subject: x\r\n\r\nhello\r\n")
+            .await;
+        let tried = |entries: &[posthouse_store::SpoolEntry]| format!("{entries:?}").contains(says);
+        site.wait_for_spool(tried).await;
+        let commands = hop.commands().join("\n");
+        assert!(!commands.contains("MAIL FROM"), "{commands}");
+        assert_eq!(commands.contains("AUTH"), password == "wrong", "{commands}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_relay_host_can_be_tried_out_and_the_password_is_not_shown() {
+    let site = Site::new().await;
+    let (hop, relay) = relay(&site, SECURE).await;
+    let password = site.auth.seal(Relay::SECRET_CONTEXT, b"of the company");
+    let relay = Relay { password, ..relay };
+    let tried = site.context.rehearse(relay.clone(), "anna@example.test", "pal@far.test").await;
+    let talk = tried.talk.join("\n");
+    assert!(tried.problem.is_empty() && talk.contains("> (the password)"), "{tried:?}");
+    assert!(talk.contains("> RCPT TO:<pal@far.test>") && !talk.contains("AGNvb"), "{talk}");
+    let password = site.auth.seal(Relay::SECRET_CONTEXT, b"wrong");
+    let wrong = Relay { password, ..relay };
+    let tried = site.context.rehearse(wrong, "anna@example.test", "pal@far.test").await;
+    assert!(tried.problem.contains("who is that?"), "{tried:?}");
+    drop(hop);
+    // a password that could be a command is hidden as well
+    let login = Script { extensions: &["hop.test", "STARTTLS", "AUTH LOGIN"], ..SECURE };
+    let (_hop, relay) = self::relay(&site, login).await;
+    let relay = Relay { password: site.auth.seal(Relay::SECRET_CONTEXT, b"ab"), ..relay };
+    let tried = site.context.rehearse(relay, "anna@example.test", "pal@far.test").await;
+    let talk = tried.talk.join("\n");
+    assert!(tried.problem.is_empty() && !talk.contains("YWI="), "{tried:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mail_waits_while_the_relay_host_has_no_address() {
+    let site = Site::new().await;
+    let relay = Relay { host: "gone.test".into(), port: 25, ..Relay::default() };
+    set(&site, &relay, "").await;
+    let mut anna = site.signed_on("anna").await;
+    anna.mail("anna@example.test", &["pal@far.test"], "Subject: x\r\n\r\nhello\r\n").await;
+    let says = |entries: &[posthouse_store::SpoolEntry]| {
+        format!("{entries:?}").contains("gone.test has no address")
+    };
+    site.wait_for_spool(says).await;
+    assert!(site.inbox("anna").await.is_empty(), "it is not given up");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_server_is_asked_for_what_waits_there() {
+    let site = Site::new().await;
+    let (hop, relay) = relay(&site, SECURE).await;
+    let password = site.auth.seal(Relay::SECRET_CONTEXT, b"of the company");
+    let domains = vec!["example.test".to_owned(), "other.test".to_owned()];
+    let server = Relay { password, ..relay };
+    let pickup = Pickup { server: server.clone(), domains, ..Pickup::default() };
+    let asked = site.context.pick_up(pickup.clone()).await;
+    assert_eq!(asked.problem, "", "{asked:?}");
+    let commands = hop.commands();
+    let asked: Vec<_> = commands.iter().filter(|line| line.starts_with("ETRN")).collect();
+    assert_eq!(asked, ["ETRN example.test", "ETRN other.test"], "{commands:?}");
+    let server = Relay { port: free_port().await, ..server };
+    let gone = site.context.pick_up(Pickup { server, ..pickup }).await;
+    assert!(!gone.problem.is_empty(), "{gone:?}");
+}

@@ -1,0 +1,482 @@
+//! Sending from the spool to next hops of the test's own.
+
+use std::time::Duration;
+
+use posthouse_cluster::{Environment, GroupId, Timestamp};
+use posthouse_store::Request;
+
+use crate::support;
+use crate::support::{NextHop, Script, Site, next_hop::POLITE};
+
+const MESSAGE: &str =
+    "From: anna@example.test\r\nSubject: hello\r\n\r\nHow are you?\r\n.dot\r\n..two\r\n";
+
+/// Sends as anna; the message is accepted.
+async fn submit(site: &Site, to: &[&str]) {
+    let mut client = site.signed_on("anna").await;
+    let reply =
+        client.mail_again("anna@example.test", to, &MESSAGE.replace("\r\n.", "\r\n..")).await;
+    assert!(reply.starts_with("250"), "{reply}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_message_arrives_at_the_next_hop_as_it_was_sent() {
+    let site = Site::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
+    submit(&site, &["friend@partner.test", "other@partner.test", "ben@example.test"]).await;
+    let texts = hop.wait(1).await;
+    let commands = hop.commands();
+    assert_eq!(commands[0], "EHLO mail.example.test");
+    assert!(commands[1].starts_with("MAIL FROM:<anna@example.test> SIZE="), "{commands:?}");
+    assert_eq!(&commands[2..4], ["RCPT TO:<friend@partner.test>", "RCPT TO:<other@partner.test>"]);
+    assert!(
+        !texts[0].starts_with("Return-Path") && texts[0].contains("\r\n..dot\r\n...two\r\n"),
+        "{}",
+        texts[0]
+    );
+    site.wait_for_spool(<[_]>::is_empty).await;
+    let inbox = site.wait_for_inbox("ben", 1).await;
+    assert!(inbox[0].contains("\r\n.dot\r\n..two\r\n"));
+    assert_eq!(hop.seen.lock().unwrap().texts.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn addresses_and_texts_of_others_stay_as_they_came() {
+    let site = Site::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
+    let text = format!("Subject: {0}\r\n\r\n{0}\r\nGr\u{fc}\u{df}e\r\n", "x".repeat(2000));
+    let mut stranger = site.transfer().await;
+    // an alias to partner.test
+    let reply = stranger.mail("ken..sato@sender.test", &["out@example.test"], &text).await;
+    assert!(reply.starts_with("250"), "{reply}");
+    assert!(hop.wait(1).await[0].ends_with(&format!("\r\n{text}")));
+    submit(&site, &["ken..sato@partner.test"]).await;
+    hop.wait(2).await;
+    let commands = hop.commands();
+    for start in ["MAIL FROM:<ken..sato@sender.test> ", "RCPT TO:<ken..sato@partner.test>"] {
+        assert!(commands.iter().any(|command| command.starts_with(start)), "{commands:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_best_host_that_answers_gets_the_message() {
+    let site = Site::new().await;
+    // nothing listens at .1, .2 turns everybody away, .3 takes it
+    site.dns.mx("partner.test", 5, "dead.partner.test");
+    site.dns.mx("partner.test", 10, "busy.partner.test");
+    site.dns.mx("partner.test", 20, "mx.partner.test");
+    site.dns.mx("partner.test", 30, "never.partner.test");
+    for (host, address) in
+        [("dead", "127.0.0.1"), ("busy", "127.0.0.2"), ("mx", "127.0.0.3"), ("never", "127.0.0.2")]
+    {
+        site.dns.host(&format!("{host}.partner.test"), address);
+    }
+    let busy = Script { greeting: "421 busy", ..POLITE };
+    let _busy = NextHop::start("127.0.0.2", site.remote_port, busy).await;
+    let hop = NextHop::start("127.0.0.3", site.remote_port, POLITE).await;
+    submit(&site, &["friend@partner.test"]).await;
+    hop.wait(1).await;
+    // without MX the domain's own address
+    site.dns.host("plain.test", "127.0.0.3");
+    submit(&site, &["friend@plain.test"]).await;
+    hop.wait(2).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_can_never_arrive_is_reported_at_once() {
+    let site = Site::new().await;
+    site.dns.mx("null.test", 0, "");
+    site.dns.mx("loop.test", 10, support::HOST);
+    site.dns.mx("loop.test", 20, "worse.loop.test");
+    site.dns.host("worse.loop.test", "127.0.0.2");
+    site.dns.domain("refusing.test", "127.0.0.2");
+    let refusing = Script { rcpt: &[("gone", "550 5.1.1 no such user\x1b[31m")], ..POLITE };
+    let hop = NextHop::start("127.0.0.2", site.remote_port, refusing).await;
+    site.dns.domain("mirror.test", "127.0.0.3");
+    let mirror = Script { extensions: &["mail.example.test", "8BITMIME"], ..POLITE };
+    let _mirror = NextHop::start("127.0.0.3", site.remote_port, mirror).await;
+    let cases = [
+        ("a@null.test", "5.1.10"),
+        ("a@nowhere.test", "5.1.2"),
+        ("a@loop.test", "5.4.6"),
+        ("a@mirror.test", "5.4.6"),
+        ("gone@refusing.test", "5.1.1"),
+    ];
+    for (count, (recipient, status)) in cases.into_iter().enumerate() {
+        submit(&site, &[recipient, "fine@refusing.test"]).await;
+        let inbox = site.wait_for_inbox("anna", count + 1).await;
+        let report = &inbox[count];
+        let parsed = mail_parser::MessageParser::default().parse(report).unwrap();
+        assert_eq!(parsed.attachment_count(), 2, "{report}");
+        assert!(
+            report.contains("report-type=delivery-status")
+                && report.contains("Auto-Submitted: auto-replied")
+        );
+        assert!(
+            report.contains(&format!(
+                "Final-Recipient: rfc822; {recipient}\r\nAction: failed\r\nStatus: {status}\r\n"
+            )),
+            "{report}"
+        );
+        assert!(
+            report.contains("Subject: hello")
+                && !report.contains("How are you?")
+                && !report.contains('\x1b')
+        );
+        assert!(
+            report.starts_with("From: ")
+                || report
+                    .contains("\r\nFrom: Mail Delivery System <mailer-daemon@mail.example.test>")
+        );
+    }
+    hop.wait(5).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn greylisting_delays_and_the_other_recipients_get_theirs_once() {
+    let mut site = Site::new().await;
+    site.dns.domain("grey.test", "127.0.0.2");
+    let script = Script { end: &["450 4.2.0 greylisted", "450 4.2.0 greylisted"], ..POLITE };
+    let hop = NextHop::start("127.0.0.2", site.remote_port, script).await;
+    site.dns.domain("partner.test", "127.0.0.3");
+    let other = NextHop::start("127.0.0.3", site.remote_port, POLITE).await;
+    submit(&site, &["friend@grey.test", "friend@partner.test"]).await;
+    other.wait(1).await;
+    let deferred = |attempts: u32| {
+        move |spool: &[posthouse_store::SpoolEntry]| {
+            spool
+                .first()
+                .is_some_and(|e| e.recipients.len() == 1 && e.recipients[0].attempts == attempts)
+        }
+    };
+    let spool = site.wait_for_spool(deferred(1)).await;
+    let described = posthouse_smtp::describe(&spool[0]);
+    assert_eq!(described.recipients[0].last_error.as_deref(), Some("450 4.2.0 greylisted"));
+    let pause = spool[0].due.since(spool[0].accepted).as_secs();
+    assert!((40..=80).contains(&pause), "{pause} s");
+    site.restart().await;
+    site.pass(Duration::from_secs(120));
+    site.wait_for_spool(deferred(2)).await;
+    site.pass(Duration::from_secs(600));
+    hop.wait(1).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(other.seen.lock().unwrap().texts.len(), 1);
+    assert!(site.inbox("anna").await.is_empty(), "no report");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_late_message_is_reported_once_and_given_up_in_the_end() {
+    let site = Site::new().await;
+    site.dns.domain("slow.test", "127.0.0.2");
+    let slow = Script { rcpt: &[("", "451 4.3.0 come back")], ..POLITE };
+    let _hop = NextHop::start("127.0.0.2", site.remote_port, slow).await;
+    submit(&site, &["friend@slow.test", "anna@broken.test"]).await;
+    site.wait_for_spool(|s| {
+        s.first().is_some_and(|e| e.recipients.iter().all(|r| r.attempts == 1))
+    })
+    .await;
+    site.pass(Duration::from_secs(5 * 3600));
+    let inbox = site.wait_for_inbox("anna", 2).await; // one for each domain
+    assert!(
+        inbox
+            .iter()
+            .all(|report| report.contains("Action: delayed")
+                && report.contains("Will-Retry-Until: "))
+    );
+    site.wait_for_spool(|s| s[0].recipients.iter().all(|r| r.attempts == 2)).await;
+    site.pass(Duration::from_secs(6 * 3600));
+    site.wait_for_spool(|s| s[0].recipients.iter().all(|r| r.attempts == 3)).await;
+    assert_eq!(site.inbox("anna").await.len(), 2);
+    site.pass(Duration::from_secs(6 * 3600));
+    site.wait_for_spool(|s| s[0].recipients.iter().all(|r| r.attempts == 4)).await;
+    // a jump of the clock alone ends nothing: it must have been tried for half of that time
+    site.set("queue.give_up_hours", "1").await;
+    site.pass(Duration::from_secs(120 * 3600));
+    let inbox = site.wait_for_inbox("anna", 4).await;
+    assert!(inbox[2].contains("Action: failed\r\nStatus: 5.4.7"), "{}", inbox[2]);
+    site.wait_for_spool(<[_]>::is_empty).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mail_does_not_wait_for_clocks_that_were_wrong() {
+    let site = Site::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
+    let year = Duration::from_secs(365 * 86_400);
+    let now = || Environment::real().clock.now();
+    let to = || "friend@partner.test".to_owned();
+    support::spool_at(&site.stores, to(), now().after(year)).await;
+    hop.wait(1).await;
+    support::spool_at(&site.stores, to(), Timestamp(0)).await;
+    hop.wait(2).await;
+    // put off by such a clock: another node may be sending it, so it is left alone for as long as that can take
+    site.dns.domain("later.test", "127.0.0.3");
+    let id = support::spool_at(&site.stores, "friend@later.test".into(), now()).await;
+    site.wait_for_spool(|spool| spool.first().is_some_and(|e| e.recipients[0].attempts == 1)).await;
+    let due = now().after(year);
+    let request = Request::SpoolUpdate { id, outcomes: Vec::new(), due, report: None };
+    site.stores.request_in(GroupId(1), request).await.unwrap();
+    let later = NextHop::start("127.0.0.3", site.remote_port, POLITE).await;
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert_eq!(site.spool().await.len(), 1);
+    site.pass(Duration::from_secs(15 * 60));
+    later.wait(1).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nobody_reports_about_the_null_sender() {
+    let site = Site::new().await;
+    site.dns.mx("partner.test", 0, "");
+    let mut client = site.transfer().await;
+    let reply = client.mail("", &["out@example.test"], MESSAGE).await; // an alias to partner.test
+    assert!(reply.starts_with("250"), "{reply}");
+    site.wait_for_spool(<[_]>::is_empty).await;
+    let reply = client.mail("stranger@null.test", &["out@example.test"], MESSAGE).await;
+    assert!(reply.starts_with("250"), "{reply}");
+    site.wait_for_spool(<[_]>::is_empty).await;
+    for name in ["anna", "ben"] {
+        assert!(site.inbox(name).await.is_empty());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn alias_loops_and_domains_of_ours_never_go_through_dns() {
+    let site = Site::new().await;
+    site.dns.domain("example.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
+    let mut client = site.signed_on("anna").await;
+    client.expect("MAIL FROM:<anna@example.test>", 250).await;
+    let reply = client.command("RCPT TO:<ping@example.test>").await;
+    assert!(reply.starts_with('5'), "{reply}");
+    client.expect("RCPT TO:<ben@example.test> NOTIFY=SUCCESS", 250).await;
+    client.expect("DATA", 354).await;
+    client.send(MESSAGE.as_bytes()).await;
+    client.expect(".", 250).await;
+    let report = site.wait_for_inbox("anna", 1).await.remove(0);
+    assert!(
+        report.contains(
+            "Final-Recipient: rfc822; ben@example.test\r\nAction: delivered\r\nStatus: 2.1.5"
+        ),
+        "{report}"
+    );
+    assert_eq!(site.inbox("ben").await.len(), 1);
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert!(hop.commands().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_full_mailbox_gets_its_copy_when_there_is_room() {
+    let site = Site::new().await;
+    let mut client = site.transfer().await;
+    client.mail("bob@sender.test", &["team@example.test"], MESSAGE).await;
+    site.wait_for_spool(|s| s.first().is_some_and(|e| e.recipients[0].attempts == 1)).await;
+    let mailbox = site.mailbox("full");
+    let request = posthouse_store::Request::CreateMailbox { mailbox, quota: support::UNLIMITED };
+    site.stores.request(request).await.unwrap();
+    site.pass(Duration::from_secs(120));
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(site.inbox("full").await.len(), 1);
+    assert_eq!(site.inbox("anna").await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn parameters_travel_with_the_message_and_nothing_is_downgraded() {
+    let site = Site::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
+    site.dns.domain("old.test", "127.0.0.3");
+    let old = Script { extensions: &["old.test", "SIZE 400"], ..POLITE };
+    let old = NextHop::start("127.0.0.3", site.remote_port, old).await;
+    let mut client = site.signed_on("anna").await;
+    client
+        .expect("MAIL FROM:<anna@example.test> BODY=8BITMIME SMTPUTF8 RET=FULL ENVID=a+2Bb", 250)
+        .await;
+    client
+        .expect(
+            "RCPT TO:<jürgen@partner.test> NOTIFY=SUCCESS,FAILURE ORCPT=rfc822;j+2Bx@partner.test",
+            250,
+        )
+        .await;
+    client.expect("DATA", 354).await;
+    client.send("From: anna@example.test\r\nSubject: Grüße\r\n\r\nGrüße\r\n".as_bytes()).await;
+    client.expect(".", 250).await;
+    assert!(hop.wait(1).await[0].contains("Subject: Grüße"));
+    let commands = hop.commands();
+    assert!(commands[1].ends_with(" BODY=8BITMIME SMTPUTF8 RET=FULL ENVID=a+2Bb"), "{commands:?}");
+    assert_eq!(
+        commands[2],
+        "RCPT TO:<jürgen@partner.test> NOTIFY=SUCCESS,FAILURE ORCPT=rfc822;j+2Bx@partner.test"
+    );
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert!(site.inbox("anna").await.is_empty(), "the next hop reports success itself");
+    let large = "x".repeat(900);
+    for (count, (parameters, recipient, body, status)) in
+        [("SMTPUTF8", "jürgen@old.test", "x", "5.6.7"), ("", "a@old.test", large.as_str(), "5.3.4")]
+            .into_iter()
+            .enumerate()
+    {
+        client.expect(&format!("MAIL FROM:<anna@example.test> {parameters}"), 250).await;
+        client.expect(&format!("RCPT TO:<{recipient}>"), 250).await;
+        client.expect("DATA", 354).await;
+        client.send(format!("From: anna@example.test\r\n\r\n{body}\r\n").as_bytes()).await;
+        client.expect(".", 250).await;
+        let inbox = site.wait_for_inbox("anna", count + 1).await;
+        assert!(inbox[count].contains(&format!("Status: {status}")), "{}", inbox[count]);
+    }
+    client.expect("MAIL FROM:<anna@example.test>", 250).await;
+    client.expect("RCPT TO:<a@old.test> NOTIFY=SUCCESS", 250).await;
+    client.expect("DATA", 354).await;
+    client.send(b"From: anna@example.test\r\n\r\nx\r\n").await;
+    client.expect(".", 250).await;
+    old.wait(1).await;
+    let inbox = site.wait_for_inbox("anna", 3).await;
+    assert!(inbox[2].contains("Action: relayed"), "{}", inbox[2]);
+    // text in 8 bits arrives, too, though the next hop does not offer to take it
+    client.mail_again("anna@example.test", &["a@old.test"], "\r\nGrüße\r\n").await;
+    assert!(old.wait(2).await[1].contains("Grüße"));
+    assert!(!old.commands().iter().any(|command| command.contains("BODY=")));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn addresses_with_long_local_parts_come_in_and_go_out() {
+    let site = Site::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
+    let long = |domain: &str| format!("reply+{}@{domain}", "k".repeat(100));
+    submit(&site, &[&long("partner.test")]).await;
+    hop.wait(1).await;
+    assert!(hop.commands().contains(&format!("RCPT TO:<{}>", long("partner.test"))));
+    let mut client = site.transfer().await;
+    let reply = client.mail(&long("lists.test"), &["ben@example.test"], MESSAGE).await;
+    assert!(reply.starts_with("250"), "{reply}");
+    client.expect("MAIL FROM:<>", 250).await;
+    client.expect(&format!("RCPT TO:<{}>", long("example.test")), 550).await;
+    client.expect(&format!("RCPT TO:<info{}>", long("example.test")), 250).await; // a pattern
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_next_hop_that_takes_few_recipients_at_once_gets_all_on_one_connection() {
+    let site = Site::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let script = Script { most: 2, ..POLITE };
+    let hop = NextHop::start("127.0.0.2", site.remote_port, script).await;
+    let to = ["a", "b", "c", "d", "e"].map(|name| format!("{name}@partner.test"));
+    submit(&site, &to.each_ref().map(String::as_str)).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(hop.seen.lock().unwrap().texts.len(), 3);
+    let greeted = hop.commands().iter().filter(|command| command.starts_with("EHLO")).count();
+    assert_eq!(greeted, 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_queue_has_the_words_of_a_next_hop_that_refuses_for_now() {
+    let site = Site::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let script = Script { mail: "451 4.7.1 come back in an hour", ..POLITE };
+    let _hop = NextHop::start("127.0.0.2", site.remote_port, script).await;
+    submit(&site, &["friend@partner.test"]).await;
+    let spool =
+        site.wait_for_spool(|s| s.first().is_some_and(|e| e.recipients[0].attempts == 1)).await;
+    let error = spool[0].recipients[0].last_error.as_deref();
+    assert_eq!(error, Some("451 4.7.1 come back in an hour"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_domain_that_does_not_answer_keeps_no_other_mail_back() {
+    let site = Site::new().await;
+    site.dns.domain("mute.test", "127.0.0.2");
+    let mute = Script { extensions: &[], ..POLITE };
+    let _mute = NextHop::start("127.0.0.2", site.remote_port, mute).await;
+    site.dns.domain("partner.test", "127.0.0.3");
+    let hop = NextHop::start("127.0.0.3", site.remote_port, POLITE).await;
+    let waiting = (0..520).map(|number| site.spool_for(format!("a{number}@mute.test")));
+    futures_util::future::join_all(waiting).await;
+    submit(&site, &["friend@partner.test"]).await;
+    hop.wait(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn tls_is_used_where_it_is_offered_whatever_the_certificate() {
+    let site = Site::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let extensions = &["hop.test", "STARTTLS", "8BITMIME", "PIPELINING"];
+    let script = Script { extensions, tls: true, ..POLITE };
+    let hop = NextHop::start("127.0.0.2", site.remote_port, script).await;
+    submit(&site, &["friend@partner.test"]).await;
+    hop.wait(1).await;
+    assert_eq!(hop.seen.lock().unwrap().handshakes, 1);
+    assert_eq!(
+        &hop.commands()[..3],
+        ["EHLO mail.example.test", "STARTTLS", "EHLO mail.example.test"]
+    );
+    site.wait_for_spool(<[_]>::is_empty).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn broken_starttls_does_not_keep_mail_back() {
+    let site = Site::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let script = Script { extensions: &["hop.test", "STARTTLS", "8BITMIME"], ..POLITE };
+    let hop = NextHop::start("127.0.0.2", site.remote_port, script).await;
+    submit(&site, &["friend@partner.test"]).await;
+    hop.wait(1).await;
+    assert_eq!(
+        &hop.commands()[..3],
+        ["EHLO mail.example.test", "STARTTLS", "EHLO mail.example.test"]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_administrator_can_retry_and_remove() {
+    use posthouse_store::Request;
+    let site = Site::new().await;
+    site.dns.domain("grey.test", "127.0.0.2");
+    let script = Script { end: &["450 4.2.0 later"], ..POLITE };
+    let hop = NextHop::start("127.0.0.2", site.remote_port, script).await;
+    submit(&site, &["friend@grey.test"]).await;
+    site.wait_for_spool(|s| s.first().is_some_and(|e| e.recipients[0].attempts == 1)).await;
+    site.stores.request(Request::SpoolRetry { id: None }).await.unwrap();
+    hop.wait(1).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+    submit(&site, &["friend@broken.test"]).await;
+    let spool =
+        site.wait_for_spool(|s| s.first().is_some_and(|e| e.recipients[0].attempts == 1)).await;
+    site.stores.request(Request::SpoolRemove { id: spool[0].id }).await.unwrap();
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert!(site.inbox("anna").await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mail_of_our_users_is_signed_as_soon_as_dns_has_the_keys() {
+    let site = Site::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, POLITE).await;
+    let domain = site.directory.domain_named("example.test").unwrap().id;
+    let keys = posthouse_filter::sign::Keys::generate("ph2612").unwrap();
+    let actor = posthouse_directory::Actor::System("test".into());
+    let sealed = serde_json::to_vec(&keys).unwrap();
+    site.auth.put_secret(actor, &posthouse_smtp::secret_name(domain), &sealed).await.unwrap();
+    let message = "From: anna@example.test\r\nSubject: x\r\n\r\nhello\r\n";
+    for published in [false, true] {
+        if published {
+            for record in keys.records().unwrap() {
+                site.dns.text(&format!("{}.example.test", record.name), &record.value);
+            }
+            site.pass(Duration::from_secs(700));
+        }
+        let mut client = site.signed_on("anna").await;
+        client.mail("anna@example.test", &["pal@partner.test"], message).await;
+        let text = hop.wait(1 + usize::from(published)).await.pop().unwrap();
+        let signatures = text.matches("DKIM-Signature: ").count();
+        assert_eq!(signatures, if published { 2 } else { 0 }, "{text}");
+        assert_eq!(text.starts_with("DKIM-Signature: "), published);
+    }
+    // what a stranger sends by an alias is not ours
+    let mut client = site.transfer().await;
+    client.mail("bob@sender.test", &["out@example.test"], message).await;
+    assert!(!hop.wait(3).await.pop().unwrap().contains("DKIM-Signature"));
+}

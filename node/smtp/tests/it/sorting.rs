@@ -1,0 +1,166 @@
+//! Rules of users (Sieve) and servers that have other recipients of a domain.
+
+use std::time::Duration;
+
+use posthouse_directory::{Actor, Allow, Appearance, Change, Relay, RelayTls};
+use posthouse_filter::rules::Stored;
+
+use crate::support::{
+    NextHop, Script, Site,
+    next_hop::{POLITE, free_port},
+};
+
+async fn change(site: &Site, change: Change) {
+    site.directory.change(Actor::System("test".into()), change).await.unwrap();
+}
+
+async fn rules(site: &Site, user: &str, text: &str) {
+    let script = Stored { name: "x".into(), text: text.into(), active: true };
+    change(site, script.put(site.mailbox(user).0)).await;
+}
+
+fn mail(subject: &str) -> String {
+    format!(
+        "From: pal@far.test\r\nTo: anna@example.test\r\nSubject: {subject}\r\nMessage-ID: <{subject}@far>\r\n\r\nx\r\n"
+    )
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rules_sort_answer_and_pass_on_once() {
+    let site = Site::new().await;
+    site.dns.domain("far.test", "127.0.0.6");
+    let hop = NextHop::start("127.0.0.6", site.remote_port, POLITE).await;
+    rules(
+        &site,
+        "anna",
+        "require [\"fileinto\", \"mailbox\", \"copy\", \"vacation\", \"imap4flags\"];
+         vacation \"On holiday\";
+         if header :contains \"subject\" \"bill\" { addflag \"\\\\Seen\"; fileinto :create \"Money/Bills\"; stop; }
+         if header :contains \"subject\" \"ben\" { redirect :copy \"ben@example.test\"; redirect \"friend@far.test\"; }
+         if header :contains \"subject\" \"gone\" { discard; }",
+    )
+    .await;
+    for subject in ["bill", "ben", "gone", "other"] {
+        let reply = site
+            .transfer()
+            .await
+            .mail("pal@far.test", &["anna@example.test"], &mail(subject))
+            .await;
+        assert!(reply.starts_with("250"), "{reply}");
+    }
+    let inbox = site.wait_for_inbox("anna", 1).await;
+    assert!(inbox[0].contains("Subject: other"), "{inbox:?}");
+    assert!(site.wait_for_inbox("ben", 1).await[0].contains("X-Loop: anna@example.test"));
+    let sent = hop.wait(2).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(site.folder("anna", "Money/Bills").await.len(), 1);
+    assert_eq!(site.inbox("anna").await.len(), 1);
+    let answers = sent.iter().filter(|text| text.contains("On holiday")).count();
+    assert_eq!((answers, hop.wait(2).await.len()), (1, 2), "{sent:?}");
+    let answer = sent.iter().find(|text| text.contains("On holiday")).unwrap();
+    assert!(
+        answer.contains("Auto-Submitted: auto-replied") && !answer.contains("X-Posthouse"),
+        "{answer}"
+    );
+    let commands = hop.commands();
+    assert!(commands.iter().any(|line| line.starts_with("MAIL FROM:<>")), "{commands:?}");
+    assert!(commands.iter().any(|line| line.starts_with("MAIL FROM:<anna@")), "{commands:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn two_who_pass_on_to_each_other_and_two_who_are_away_come_to_rest() {
+    let site = Site::new().await;
+    let script = |to: &str| {
+        format!("require \"vacation\"; vacation \"Away\"; redirect \"{to}@example.test\";")
+    };
+    rules(&site, "anna", &script("ben")).await;
+    rules(&site, "ben", &script("anna")).await;
+    let text = "Subject: round\r\nTo: anna@example.test, ben@example.test\r\n\r\nx\r\n";
+    let reply =
+        site.signed_on("ben").await.mail("ben@example.test", &["anna@example.test"], text).await;
+    assert!(reply.starts_with("250"), "{reply}");
+    site.wait_for_spool(<[_]>::is_empty).await;
+    let all = [site.inbox("anna").await, site.inbox("ben").await].concat();
+    let copies = all.iter().filter(|text| text.contains("Subject: round")).count();
+    assert!((1..=2).contains(&copies) && all.len() <= 4, "{all:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rules_that_fail_lose_nothing_and_their_owner_is_told() {
+    let site = Site::new().await;
+    rules(&site, "anna", "require \"include\"; include \"nowhere\"; discard;").await;
+    for subject in ["one", "two"] {
+        site.transfer().await.mail("pal@far.test", &["anna@example.test"], &mail(subject)).await;
+    }
+    let found = site.wait_for_inbox("anna", 3).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+    let told = found.iter().filter(|text| text.contains("there is no script \"nowhere\"")).count();
+    assert_eq!((told, site.inbox("anna").await.len()), (1, 3), "{found:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn who_is_still_at_the_old_server_is_asked_for_there() {
+    let site = Site::new().await;
+    let port = free_port().await;
+    site.dns.host("old.test", "127.0.0.7");
+    let script = Script { rcpt: &[("unknown@", "550 5.1.1 no such user")], ..POLITE };
+    let old = NextHop::start("127.0.0.7", port, script).await;
+    let domain = site.directory.domains()[0].id;
+    let relay = Relay { host: "old.test".into(), port, tls: RelayTls::None, ..Relay::default() };
+    change(&site, Relay::set_elsewhere(domain, Some(&relay))).await;
+    for (to, code) in [
+        ("there@example.test", "250"),
+        ("unknown@example.test", "550"),
+        ("anna@example.test", "250"),
+    ] {
+        let mut client = site.transfer().await;
+        client.expect("EHLO far.test", 250).await;
+        client.expect("MAIL FROM:<pal@far.test>", 250).await;
+        let reply = client.command(&format!("RCPT TO:<{to}>")).await;
+        assert!(reply.starts_with(code), "{to}: {reply}");
+    }
+    site.transfer().await.mail("pal@far.test", &["there@example.test"], &mail("moved")).await;
+    assert!(old.wait(1).await[0].contains("Subject: moved"));
+    site.wait_for_spool(<[_]>::is_empty).await;
+
+    // while it is away, its mail waits here until it asks for it
+    let away = Relay { port: free_port().await, ..relay.clone() };
+    change(&site, Relay::set_elsewhere(domain, Some(&away))).await;
+    site.transfer().await.mail("pal@far.test", &["there@example.test"], &mail("kept")).await;
+    site.wait_for_spool(|s| s.first().is_some_and(|e| e.recipients[0].attempts == 1)).await;
+    change(&site, Relay::set_elsewhere(domain, Some(&relay))).await;
+    // who did not answer is left alone for a minute; by itself it would be tried after five
+    site.pass(Duration::from_secs(61));
+    let mut client = site.transfer().await;
+    client.expect("EHLO old.test", 250).await;
+    client.expect("ETRN other.test", 459).await;
+    client.expect("ETRN @example.test", 250).await;
+    assert!(old.wait(2).await[1].contains("Subject: kept"));
+    site.wait_for_spool(<[_]>::is_empty).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_a_domain_forbids_is_not_done_and_no_mail_is_lost_by_it() {
+    let site = Site::new().await;
+    site.dns.domain("far.test", "127.0.0.6");
+    let hop = NextHop::start("127.0.0.6", site.remote_port, POLITE).await;
+    let script = "require \"vacation\";
+         if header :is \"subject\" \"gone\" { vacation \"On holiday\"; discard; }
+         else { redirect \"ben@example.test\"; redirect \"friend@far.test\"; }";
+    rules(&site, "anna", script).await;
+    let no = Some(false);
+    for (subject, allow, kept) in [
+        ("out", Allow { forward_outside: no, ..Allow::default() }, 1),
+        ("off", Allow { rules: no, ..Allow::default() }, 2),
+        ("gone", Allow { rules: no, ..Allow::default() }, 3),
+    ] {
+        change(&site, Appearance { allow, ..Appearance::default() }.set(None)).await;
+        site.transfer().await.mail("pal@far.test", &["anna@example.test"], &mail(subject)).await;
+        site.wait_for_inbox("anna", kept).await;
+    }
+    hop.wait(1).await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+    let (sent, of_ben) = (hop.wait(1).await, site.wait_for_inbox("ben", 1).await);
+    assert!(matches!(&*sent, [answer] if answer.contains("On holiday")), "{sent:?}");
+    assert!(matches!(&*of_ben, [one] if one.contains("Subject: out")), "{of_ben:?}");
+}

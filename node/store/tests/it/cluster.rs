@@ -1,0 +1,311 @@
+//! A store on several nodes: any of them serves it, none of them is needed, nothing is lost or doubled.
+
+use std::{
+    io::{Read, Seek, SeekFrom, Write},
+    time::{Duration, Instant},
+};
+
+use bytes::Bytes;
+use posthouse_cluster::{
+    GroupId, NodeId,
+    network::{MAX_MESSAGE, Service},
+};
+use posthouse_store::{
+    BodyHash, Event, Item, MailboxId, Parts, Request, Response, StoreError, Stores, UidSet,
+};
+use uuid::Uuid;
+
+use crate::common::cluster::{Cluster, deliver, text, until};
+
+const ADA: MailboxId = MailboxId(Uuid::from_u128(0xada));
+const LARGE: usize = 100_000;
+
+async fn inbox(stores: &Stores) -> Vec<Item> {
+    let request = Request::Folder { mailbox: ADA, name: "INBOX".into() };
+    let Response::Folder(folder) = stores.request(request).await.unwrap() else { panic!() };
+    let uids = UidSet(vec![(1, u32::MAX)]);
+    let (folder, parts) = (folder.id, Parts::default());
+    let request = Request::Items { mailbox: ADA, folder, uids, parts, changed_since: 0 };
+    let Response::Items { items, .. } = stores.request(request).await.unwrap() else { panic!() };
+    items
+}
+
+async fn body(stores: &Stores, body: BodyHash) -> Result<Bytes, StoreError> {
+    match stores.request(Request::Body { mailbox: ADA, body }).await? {
+        Response::Body(bytes) => Ok(bytes),
+        other => panic!("{other:?}"),
+    }
+}
+
+async fn done(stores: &Stores, request: Request) {
+    let answer = stores.request(request).await.unwrap();
+    assert!(matches!(answer, Response::Accepted { .. }), "{answer:?}");
+}
+
+async fn with_ada() -> Cluster {
+    let cluster = Cluster::of_three().await;
+    cluster.mailbox(ADA, 1).await;
+    cluster
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn any_node_takes_mail_and_shows_it() {
+    let mut cluster = with_ada().await;
+    cluster.add_store(GroupId(2), &[2]).await;
+    for (number, size) in [(1, 100), (2, LARGE), (3, 5 << 20)] {
+        done(cluster.stores(number), deliver(number.into(), &[ADA], &text(number, size))).await;
+        for node in 1..=3 {
+            let items = inbox(cluster.stores(node)).await;
+            assert_eq!(items.len(), number as usize, "node {node}");
+            let last = items.last().unwrap().body;
+            assert_eq!(body(cluster.stores(node), last).await.unwrap(), text(number, size));
+        }
+    }
+    for service in [Service::STORE, Service::BODIES] {
+        assert!(cluster.wires.longest(service) < MAX_MESSAGE / 4);
+    }
+    // a node without a replica
+    assert!(cluster.stores(1).store(GroupId(2)).is_none());
+    let request = Request::Spool { after: posthouse_store::SpoolId(0), limit: 1, due: None };
+    let spool = cluster.stores(1).request_in(GroupId(2), request).await.unwrap();
+    assert_eq!(spool, Response::Spool(Vec::new()));
+    // nobody has asked since, and yet it is known
+    assert!(cluster.stores(1).answers(GroupId(2)));
+    cluster.wires.cut(NodeId(2), None);
+    assert!(!cluster.stores(1).answers(GroupId(2)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_acknowledged_is_lost_when_the_leader_is_and_the_session_goes_on() {
+    let cluster = with_ada().await;
+    let stores = cluster.stores(2);
+    let (mut longest, mut last) = (Duration::ZERO, Instant::now());
+    for number in 0..60_u64 {
+        if number == 20 {
+            cluster.wires.cut(NodeId(1), None);
+        }
+        let size = if number % 3 == 0 { LARGE } else { 200 };
+        done(stores, deliver(number.into(), &[ADA], &text(number, size))).await;
+        longest = longest.max(last.elapsed());
+        last = Instant::now();
+    }
+    println!("longest gap {longest:?}");
+    assert!(longest < Duration::from_secs(5), "{longest:?}");
+    let items = inbox(cluster.stores(3)).await;
+    assert_eq!(items.len(), 60, "each once");
+    for (number, item) in items.iter().enumerate() {
+        let size = if number % 3 == 0 { LARGE } else { 200 };
+        assert_eq!(body(stores, item.body).await.unwrap(), text(number as u64, size));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_has_no_majority_neither_takes_nor_shows_and_says_why() {
+    let cluster = with_ada().await;
+    done(cluster.stores(1), deliver(1, &[ADA], b"first\r\n")).await;
+    cluster.wires.cut(NodeId(1), None);
+    let new = cluster.leader(1, &[2, 3]).await;
+    done(cluster.stores(new), deliver(2, &[ADA], b"second\r\n")).await;
+    let cut_off = cluster.stores(1).patient(Duration::from_secs(1));
+    let request = Request::Folder { mailbox: ADA, name: "INBOX".into() };
+    for request in [request, deliver(3, &[ADA], b"third\r\n"), deliver(4, &[ADA], &text(4, LARGE))]
+    {
+        let error = cut_off.request(request).await.unwrap_err();
+        let is_passing = matches!(error, StoreError::Unavailable(_) | StoreError::OutOfReach(_));
+        let text = error.to_string();
+        assert!(is_passing && text.contains("store 1") && text.contains("majority"), "{text}");
+    }
+    assert!(!cut_off.answers(GroupId(1)));
+    cluster.wires.heal();
+    let items = inbox(cluster.stores(1)).await;
+    assert!(items.len() >= 2, "{items:?}");
+    assert!(cut_off.answers(GroupId(1)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_comes_again_after_a_lost_answer_is_there_once() {
+    let cluster = with_ada().await;
+    for number in 1..=5 {
+        cluster.wires.lose(Service::STORE, 2);
+        done(cluster.stores(2), deliver(number, &[ADA], b"text\r\n")).await;
+        assert!(cluster.wires.lost_all(Service::STORE));
+    }
+    // the same delivery by another request
+    done(cluster.stores(3), deliver(5, &[ADA], b"text\r\n")).await;
+    assert_eq!(inbox(cluster.stores(3)).await.len(), 5);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bodies_that_a_replica_missed_come_in_the_background() {
+    let cluster = with_ada().await;
+    cluster.wires.cut(NodeId(3), None);
+    for number in 0..10 {
+        done(cluster.stores(1), deliver(number, &[ADA], &text(number as u64, LARGE))).await;
+    }
+    let late = cluster.store(3, 1);
+    assert_eq!(late.state().fetched_bodies, 0);
+    cluster.wires.heal();
+    until("all bodies came", || late.state().fetched_bodies == 10 && late.is_complete()).await;
+    let state = cluster.stores(1).replica(NodeId(3), GroupId(1)).await.unwrap();
+    assert!(state.complete && state.fetched_bytes > 10 * LARGE as u64, "{state:?}");
+    cluster.store(1, 1).group().transfer(NodeId(3)).await.unwrap();
+    cluster.leader(1, &[3]).await;
+    cluster.wires.cut(NodeId(1), Some(NodeId(3)));
+    cluster.wires.cut(NodeId(1), Some(NodeId(2)));
+    for item in inbox(cluster.stores(2)).await {
+        body(cluster.stores(2), item.body).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bodies_fill_a_replica_no_faster_than_it_is_allowed() {
+    let cluster = with_ada().await;
+    cluster.wires.cut(NodeId(3), None);
+    for number in 0..10 {
+        done(cluster.stores(1), deliver(number, &[ADA], &text(number as u64, LARGE))).await;
+    }
+    let (late, rate) = (cluster.store(3, 1), 4 * LARGE as u64);
+    cluster.machine(3).node.set_copy_rate(rate);
+    let began = Instant::now();
+    cluster.wires.heal();
+    until("all bodies came", || late.state().fetched_bodies == 10).await;
+    // the first one goes at once
+    let least = Duration::from_secs_f64(9.0 * LARGE as f64 / rate as f64);
+    assert!(began.elapsed() >= least, "{:?}", began.elapsed());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_replica_gets_the_database_and_then_the_bodies() {
+    let mut cluster = Cluster::new(2).await;
+    cluster.add_store(GroupId(1), &[1]).await;
+    cluster.mailbox(ADA, 1).await;
+    for number in 0..20 {
+        let size = if number % 2 == 0 { LARGE } else { 100 };
+        done(cluster.stores(1), deliver(number, &[ADA], &text(number as u64, size))).await;
+    }
+    let group = cluster.store(1, 1).group().clone();
+    // nothing is left of the log: the new replica needs a snapshot
+    group.checkpoint().await.unwrap();
+    let new = cluster.open(GroupId(1), 2, false).await;
+    group.add_learner(NodeId(2)).await.unwrap();
+    until("it is complete", || new.is_complete() && new.state().applied >= group.status().applied)
+        .await;
+    assert_eq!(new.state().fetched_bodies, 10);
+    group.set_voters([NodeId(1), NodeId(2)].into()).await.unwrap();
+    group.transfer(NodeId(2)).await.unwrap();
+    cluster.leader(1, &[2]).await;
+    let scrub = new.scrub(None).await.unwrap();
+    assert_eq!((scrub.sound, scrub.damaged.len(), scrub.missing.len()), (20, 0, 0));
+    assert_eq!(inbox(cluster.stores(2)).await.len(), 20);
+}
+
+/// Flips a byte in the middle of the first body of a replica's body log.
+fn damage(cluster: &Cluster, node: u64) {
+    let folder = cluster.machine(node).folder.path().join("store-1/bodies");
+    let mut files = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let path = files.find(|path| path.extension().is_some_and(|end| end == "bodies")).unwrap();
+    let mut file = std::fs::OpenOptions::new().read(true).write(true).open(path).unwrap();
+    let mut byte = [0];
+    for at in [5000, 6000] {
+        file.seek(SeekFrom::Start(at)).unwrap();
+        file.read_exact(&mut byte).unwrap();
+        file.seek(SeekFrom::Start(at)).unwrap();
+        file.write_all(&[byte[0] ^ 1]).unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_body_is_repaired_from_another_replica_and_never_served() {
+    let cluster = with_ada().await;
+    done(cluster.stores(1), deliver(1, &[ADA], &text(1, LARGE))).await;
+    until("all have it", || {
+        (1..=3).all(|node| {
+            cluster.store(node, 1).state().applied >= cluster.store(1, 1).state().applied
+        })
+    })
+    .await;
+    let item = inbox(cluster.stores(1)).await.pop().unwrap();
+    damage(&cluster, 1);
+    assert_eq!(body(cluster.stores(2), item.body).await.unwrap(), text(1, LARGE));
+    let scrub = cluster.store(1, 1).scrub(None).await.unwrap();
+    assert_eq!((scrub.sound, scrub.repaired.len(), scrub.damaged.len()), (1, 0, 0), "{scrub:?}");
+    // found by the scrub of a replica that does not lead
+    damage(&cluster, 3);
+    let scrub = cluster.store(3, 1).scrub(None).await.unwrap();
+    assert_eq!((scrub.repaired.len(), scrub.damaged.len()), (1, 0), "{scrub:?}");
+    let scrub = cluster.store(3, 1).scrub(None).await.unwrap();
+    assert_eq!((scrub.sound, scrub.repaired.len()), (1, 0), "{scrub:?}");
+}
+
+/// The replica may have been opened again by then, on the same files.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_that_has_ended_writes_no_bodies() {
+    let cluster = with_ada().await;
+    done(cluster.stores(1), deliver(1, &[ADA], &text(1, LARGE))).await;
+    let has_it = || cluster.store(3, 1).state().applied >= cluster.store(1, 1).state().applied;
+    until("the third has it", has_it).await;
+    let (old, item) = (cluster.store(3, 1), inbox(cluster.stores(1)).await.pop().unwrap());
+    damage(&cluster, 3);
+    cluster.machine(3).node.stop_group(GroupId(1)).await.unwrap();
+    let folder = cluster.machine(3).folder.path().join("store-1/bodies");
+    let files = || {
+        let entries = std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path());
+        let mut files: Vec<_> = entries.map(|path| (std::fs::read(&path).unwrap(), path)).collect();
+        files.sort();
+        files
+    };
+    let before = files();
+    let scrub = old.scrub(None).await.unwrap();
+    assert_eq!(scrub.repaired, [item.body], "the others have it");
+    assert!(before == files(), "and it is not written");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn events_reach_every_node_at_once() {
+    let mut cluster = Cluster::new(4).await;
+    // its feed may begin as soon as there is a store
+    let far = cluster.stores(4).events();
+    cluster.add_store(GroupId(1), &[1, 2, 3]).await;
+    cluster.mailbox(ADA, 1).await;
+    let mut watched: Vec<_> = (1..=3).map(|node| (node, cluster.stores(node).events())).collect();
+    watched.push((4, far));
+    // the feed of the node without a replica begins with this
+    let (_, far) = watched.last_mut().unwrap();
+    while far.recv().await.unwrap() != Event::Missed {}
+    let mut times: Vec<Vec<Duration>> = vec![Vec::new(); 5];
+    for number in 0..20_u64 {
+        done(cluster.stores(3), deliver(number.into(), &[ADA], b"text\r\n")).await;
+        let since = Instant::now();
+        for (node, events) in &mut watched {
+            loop {
+                match events.recv().await.unwrap() {
+                    Event::Folder { mailbox: ADA, modseq, .. } if modseq >= number + 2 => break,
+                    // a feed that began anew on a busy machine: whoever gets this looks for changes
+                    Event::Missed => break,
+                    _ => {}
+                }
+            }
+            times[*node as usize].push(since.elapsed());
+        }
+    }
+    for (node, times) in times.iter_mut().enumerate().skip(1) {
+        times.sort();
+        println!("events at node {node}: median {:?}, longest {:?}", times[10], times[19]);
+        // not the longest: the machine may be busy with something else
+        assert!(times[10] < Duration::from_millis(200), "node {node}: {times:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_call_with_a_large_message_crosses_in_parts() {
+    let mut cluster = Cluster::new(2).await;
+    cluster.add_store(GroupId(1), &[1]).await;
+    cluster.mailbox(ADA, 1).await;
+    let message = text(1, 40 << 20);
+    let since = Instant::now();
+    done(cluster.stores(2), deliver(1, &[ADA], &message)).await;
+    let item = inbox(cluster.stores(2)).await.pop().unwrap();
+    assert!(body(cluster.stores(2), item.body).await.unwrap() == message);
+    println!("40 MiB there and back in {:?}", since.elapsed());
+    assert!(cluster.wires.longest(Service::BODIES) < MAX_MESSAGE / 4);
+}

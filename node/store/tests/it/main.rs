@@ -1,0 +1,9 @@
+//! Integration tests. They form one binary, so that the crate is linked only once.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod cluster;
+mod common;
+mod crash;
+mod power_cut;
+mod simulated;
+mod store;

@@ -1,0 +1,641 @@
+//! Joining a real Active Directory by one form: the account, its names and keys, a sign-on with a ticket, a new password, leaving; and
+//! what is said when it cannot work.
+//!
+//! Needs root: see `tests/lab/README.md`.
+
+use std::{
+    path::PathBuf,
+    process::Output,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, Result, ensure};
+use posthouse_tests::{
+    clients::{mapped, text, wait_for},
+    cluster::TestCluster,
+    lab::{self, AdLab, AdminOp},
+    node::{NodeOptions, TestNode},
+    wire::Imap,
+};
+use serde_json::{Value, json};
+use tokio::process::Command;
+
+const HOST: &str = "mail.example.test";
+const PATIENCE: Duration = Duration::from_secs(30);
+
+fn node(options: NodeOptions) -> Result<TestNode> {
+    TestNode::with(NodeOptions { listen: Some("standard"), ..options })
+}
+
+fn password_file(node: &TestNode, name: &str, password: &str) -> Result<String> {
+    let path = node.scratch().join(name);
+    std::fs::write(&path, format!("{password}\n"))?;
+    Ok(path.display().to_string())
+}
+
+/// Joins by the command line; `more` are further arguments.
+fn join(node: &TestNode, lab: &AdLab, user: (&str, &str), more: &[&str]) -> Result<Output> {
+    let file = password_file(node, user.0, user.1)?;
+    let ca = lab.ca.display().to_string();
+    let mut words = vec![
+        "directory",
+        "join",
+        "--domain",
+        &lab.dns_domain,
+        "--user",
+        user.0,
+        "--password-file",
+        &file,
+        "--ca-file",
+        &ca,
+    ];
+    words.extend(more);
+    node.command(words)
+}
+
+fn administrator(lab: &AdLab) -> (&str, &str) {
+    ("Administrator", &lab.admin_password)
+}
+
+fn joined(node: &TestNode, lab: &AdLab, more: &[&str]) -> Result<()> {
+    let output = join(node, lab, administrator(lab), more)?;
+    ensure!(output.status.success(), "{}\n{}", text(&output), node.log());
+    Ok(())
+}
+
+/// Signs on at IMAP with a ticket.
+async fn signs_on(ccache: &str) -> Result<()> {
+    signs_on_at(HOST, 143, ccache).await
+}
+
+async fn signs_on_at(host: &str, port: u16, ccache: &str) -> Result<()> {
+    use std::process::Stdio;
+    use tokio::io::AsyncWriteExt;
+    let mut imtest = Command::new("/usr/lib/cyrus/bin/imtest");
+    let port = port.to_string();
+    imtest.args(["-l", "0", "-p", &port, "-m", "GSSAPI", "-u", "alice", "-a", "alice", host]);
+    imtest.env("KRB5CCNAME", ccache).kill_on_drop(true);
+    imtest.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = imtest.spawn()?;
+    let mut stdin = child.stdin.take().context("no stdin")?;
+    stdin.write_all(b". LOGOUT\r\n").await?;
+    drop(stdin);
+    let output = tokio::time::timeout(PATIENCE, child.wait_with_output()).await??;
+    ensure!(text(&output).contains("Authenticated."), "{}", text(&output));
+    Ok(())
+}
+
+/// A ticket for IMAP in a cache of its own; its key version.
+async fn ticket(lab: &AdLab, cache: &str) -> Result<(String, u32)> {
+    ticket_for(lab, HOST, cache).await
+}
+
+async fn ticket_for(lab: &AdLab, host: &str, cache: &str) -> Result<(String, u32)> {
+    let first = lab.kinit("alice").await?;
+    let first = PathBuf::from(first.trim_start_matches("FILE:"));
+    let own = first.with_file_name(cache);
+    std::fs::copy(&first, &own)?;
+    let ccache = format!("FILE:{}", own.display());
+    let mut kvno = lab.exec("mail", "kvno");
+    let output = kvno.arg(format!("imap/{host}")).env("KRB5CCNAME", &ccache).output().await?;
+    let printed = text(&output);
+    let version = printed.rsplit("kvno = ").next().and_then(|t| t.trim().parse().ok());
+    Ok((ccache, version.with_context(|| printed)?))
+}
+
+/// Takes the names of the lab's old mail service away, as the remedy of the refused join says.
+async fn free_names(lab: &AdLab) -> Result<()> {
+    let attributes = json!({ "servicePrincipalName": null });
+    lab.admin(&[AdminOp::Modify { name: "posthouse-mail".into(), attributes }]).await
+}
+
+/// What is printed for the administrator of a kind of controller, line by line.
+fn printed_commands(node: &TestNode, lab: &AdLab, title: &str) -> Result<Vec<String>> {
+    let all = node.json(["directory", "commands", "--domain", &lab.dns_domain])?;
+    let all = all.as_array().context("no list")?;
+    let part = all.iter().find(|part| part["title"] == title).context("no such controller")?;
+    Ok(serde_json::from_value(part["lines"].clone())?)
+}
+
+#[test]
+fn a_keytab_that_samba_makes_by_the_printed_commands_opens_tickets() {
+    lab::run(|lab| async move {
+        let reader = lab.account("posthouse-read");
+        let more_answers = format!(
+            "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\nbind_password = '{}'\n",
+            lab.dns_domain,
+            lab.dc_host,
+            lab.ca.display(),
+            reader.upn,
+            reader.password
+        );
+        let node = node(NodeOptions { more_answers, ..NodeOptions::default() })?;
+        mapped(&node, "alice").await?;
+        free_names(&lab).await?;
+        let folder = lab.folder.join("keytabs");
+        for line in printed_commands(&node, &lab, "Samba domain controller")? {
+            let mut shell = lab.exec("dc1", "sh");
+            // the password that `net` asks for
+            shell.args(["-c", &line]).current_dir(&folder).env("PASSWD", &lab.admin_password);
+            let output = shell.output().await?;
+            ensure!(output.status.success(), "{line}: {}", text(&output));
+        }
+        let keytab = folder.join("posthouse.keytab").display().to_string();
+        let put = node.command(["auth", "put-keytab", &keytab])?;
+        ensure!(put.status.success(), "{}", text(&put));
+        let (ccache, _) = ticket(&lab, "printed").await?;
+        signs_on(&ccache).await.with_context(|| node.log())
+    });
+}
+
+/// What the check-up says; it ends with an error when something has failed.
+fn doctor(node: &TestNode) -> Result<Value> {
+    let output = node.command(["auth", "doctor", "--json"])?;
+    let findings: Value = serde_json::from_slice(&output.stdout).with_context(|| text(&output))?;
+    let failed = verdicts(&findings).iter().any(|(_, verdict)| verdict == "failed");
+    ensure!(output.status.success() != failed, "{}: {findings:#}", output.status);
+    Ok(findings)
+}
+
+fn verdicts(findings: &Value) -> Vec<(String, String)> {
+    let word = |finding: &Value, name: &str| finding[name].as_str().unwrap_or("").to_owned();
+    let all = findings.as_array().into_iter().flatten();
+    all.map(|finding| (word(finding, "check"), word(finding, "verdict"))).collect()
+}
+
+#[test]
+fn a_node_joins_by_one_command_and_its_key_is_changed_without_a_refused_ticket() {
+    lab::run(|lab| async move {
+        let node = node(NodeOptions::default())?;
+        // Before anything is made: somebody else has the names.
+        let output = join(&node, &lab, administrator(&lab), &[])?;
+        let said = text(&output);
+        ensure!(!output.status.success(), "{said}");
+        for part in [
+            "posthouse-mail has the service principal name",
+            "setspn -D imap/mail.example.test posthouse-mail",
+        ] {
+            ensure!(said.contains(part), "{said}");
+        }
+        ensure!(node.json(["directory", "list"])? == json!([]));
+        free_names(&lab).await?;
+        let begin = Instant::now();
+        joined(&node, &lab, &[])?;
+        println!("joined in {:?}", begin.elapsed());
+        ensure!(!node.log().contains(&lab.admin_password), "the password is in the log");
+        mapped(&node, "alice").await?;
+        let (before, old) = ticket(&lab, "before").await?;
+        signs_on(&before).await?;
+        let findings = doctor(&node)?;
+        ensure!(verdicts(&findings).iter().all(|(_, verdict)| verdict == "ok"), "{findings:#}");
+        // An account of that name is not taken over by mistake.
+        let said = text(&join(&node, &lab, administrator(&lab), &[])?);
+        ensure!(said.contains("already") && said.contains("--replace"), "{said}");
+        // A new key: tickets of both are taken.
+        let rotated = node.json(["directory", "rotate-key"])?;
+        ensure!(rotated["before"] == old && rotated["after"] == old + 1, "{rotated}");
+        signs_on(&before).await?;
+        let (after, new) = ticket(&lab, "after").await?;
+        ensure!(new == old + 1, "the ticket has key version {new}");
+        signs_on(&after).await?;
+        node.json(["source", "sync", &lab.dns_domain])?;
+        // The key is changed by somebody else: the check-up says so before users do.
+        joined(&node, &lab, &["--replace"])?;
+        let (replaced, _) = ticket(&lab, "replaced").await?;
+        signs_on(&replaced).await?;
+        leave(&node, &lab).await
+    });
+}
+
+async fn leave(node: &TestNode, lab: &AdLab) -> Result<()> {
+    let file = password_file(node, "leave", &lab.admin_password)?;
+    let left = node.json([
+        "directory",
+        "leave",
+        "--yes",
+        "--user",
+        "Administrator",
+        "--password-file",
+        &file,
+    ])?;
+    ensure!(left["notes"] == json!([]), "{left}");
+    ensure!(node.json(["directory", "list"])? == json!([]));
+    ensure!(node.json(["auth", "keytab"])?["entries"] == json!([]));
+    let alice = user(node, "alice").await.context("alice is gone")?;
+    ensure!(!enabled(&alice), "{alice}");
+    let mut kvno = lab.exec("mail", "kvno");
+    let ccache = lab.kinit("alice").await?;
+    let output = kvno.arg(format!("imap/{HOST}")).env("KRB5CCNAME", ccache).output().await?;
+    ensure!(!output.status.success(), "the account is still there: {}", text(&output));
+    Ok(())
+}
+
+/// Makes a user who may make computers in an organizational unit, and nothing else.
+async fn delegate(lab: &AdLab, name: &str, ou: &str) -> Result<String> {
+    let password = "Joiner-Pass-2026".to_owned();
+    let add = AdminOp::AddUser {
+        name: name.into(),
+        password: Some(password.clone()),
+        attributes: json!({}),
+    };
+    lab.admin(&[AdminOp::AddOu { name: ou.into() }, add]).await?;
+    let mut show = lab.exec("dc1", "samba-tool");
+    let shown = show.args(["user", "show", name, "--attributes=objectSid"]).output().await?;
+    let shown = text(&shown);
+    let sid = shown.lines().find_map(|line| line.strip_prefix("objectSid: ")).context("no SID")?;
+    // CreateChild for the class computer
+    let sddl = format!("(OA;CI;CC;bf967a86-0de6-11d0-a285-00aa003049e2;;{sid})");
+    let mut acl = lab.exec("dc1", "samba-tool");
+    acl.args(["dsacl", "set", "--objectdn", &format!("OU={ou},{}", lab.base_dn), "--sddl", &sddl]);
+    let output = acl.output().await?;
+    ensure!(output.status.success(), "{}", text(&output));
+    Ok(password)
+}
+
+/// The lines that a refused join says.
+fn refused(node: &TestNode, words: &[&str], parts: &[&str]) -> Result<String> {
+    let output = node.command(words)?;
+    let said = text(&output);
+    ensure!(!output.status.success(), "{words:?} should be refused: {said}");
+    for part in parts {
+        ensure!(said.contains(part), "{part:?} is missing in: {said}");
+    }
+    ensure!(node.json(["directory", "list"])? == json!([]));
+    Ok(said)
+}
+
+#[test]
+fn a_join_that_cannot_work_makes_nothing_and_says_what_to_do() {
+    lab::run(|lab| async move {
+        free_names(&lab).await?;
+        let node = node(NodeOptions::default())?;
+        let good = password_file(&node, "good", &lab.admin_password)?;
+        let wrong = password_file(&node, "wrong", "not the password")?;
+        let alice = password_file(&node, "alice", &lab.account("alice").password)?;
+        let ca = lab.ca.display().to_string();
+        let other_ca = lab.other_ca.display().to_string();
+        let words = |domain, user, file, ca| -> Vec<String> {
+            [
+                "directory",
+                "join",
+                "--domain",
+                domain,
+                "--user",
+                user,
+                "--password-file",
+                file,
+                "--ca-file",
+                ca,
+            ]
+            .map(str::to_owned)
+            .to_vec()
+        };
+        let domain = lab.dns_domain.as_str();
+        let cases: &[(Vec<String>, &[&str], &[&str])] = &[
+            (
+                words(domain, "Administrator", &wrong, &ca),
+                &[],
+                &["refuses the name or the password of Administrator", "Type both again"],
+            ),
+            (words(domain, "disabled", &good, &ca), &[], &["refuses the name or the password"]),
+            (
+                words("no.such.test", "Administrator", &good, &ca),
+                &[],
+                &["no domain controllers of no.such.test", "DNS server"],
+            ),
+            (
+                words(domain, "Administrator", &good, &ca),
+                &["--ou", "OU=Nowhere"],
+                &["OU=Nowhere,DC=ad,DC=example,DC=test does not exist"],
+            ),
+            (
+                words(domain, "Administrator", &good, &ca),
+                &["--computer", "a_b"],
+                &["cannot be the name of a computer"],
+            ),
+            (
+                words(domain, "Administrator", &good, &ca),
+                &["--controller", &lab.dead_ip],
+                &["does not answer", "firewall"],
+            ),
+            (
+                words(domain, "Administrator", &good, &other_ca),
+                &[],
+                &["not from a trusted authority", "fingerprint", "--trust"],
+            ),
+            (
+                words(domain, "Administrator", &good, &other_ca),
+                &["--trust", "00:11"],
+                &["another certificate than the one to trust"],
+            ),
+            (
+                words(domain, "alice", &alice, &ca),
+                &["--ou", "OU=Services"],
+                &["may not make the computer account"],
+            ),
+        ];
+        for (words, more, parts) in cases {
+            let all: Vec<&str> =
+                words.iter().map(String::as_str).chain(more.iter().copied()).collect();
+            refused(&node, &all, parts)?;
+        }
+        // A certificate that signs itself is agreed to by its fingerprint.
+        let look = node.json(["directory", "look", "--domain", domain, "--ca-file", &other_ca])?;
+        ensure!(look["trusted"] == false, "{look}");
+        let fingerprint = look["certificate"]["fingerprint"].as_str().context("no fingerprint")?;
+        let mut all: Vec<String> = words(domain, "joiner", "", &other_ca);
+        // Somebody who may only make computers in one place.
+        let password = delegate(&lab, "joiner", "Machines").await?;
+        all[7] = password_file(&node, "joiner", &password)?;
+        all.extend(["--ou", "OU=Machines", "--trust", fingerprint].map(str::to_owned));
+        let output = node.command(&all)?;
+        ensure!(output.status.success(), "{}\n{}", text(&output), node.log());
+        println!("{}", text(&output));
+        mapped(&node, "alice").await?;
+        let lines = posthouse_tests::wire::Lines::tls(node.port("imaps"), &node.ca())?;
+        let mut imap = posthouse_tests::wire::Imap(lines);
+        imap.0.line()?;
+        imap.ok(&format!("LOGIN alice {}", lab.account("alice").password))?;
+        let (ccache, _) = ticket(&lab, "pinned").await?;
+        signs_on(&ccache).await?;
+        let findings = doctor(&node)?;
+        ensure!(verdicts(&findings).iter().all(|(_, verdict)| verdict != "failed"), "{findings:#}");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_node_whose_clock_is_ten_minutes_off_is_told_before_anything_is_made() {
+    lab::run(|lab| async move {
+        free_names(&lab).await?;
+        let node = node(NodeOptions {
+            wrapper: ["faketime", "-f", "+10m"].map(str::to_owned).to_vec(),
+            environment: vec![("DONT_FAKE_MONOTONIC".into(), "1".into())],
+            ..NodeOptions::default()
+        })?;
+        let said = text(&join(&node, &lab, administrator(&lab), &[])?);
+        ensure!(
+            (said.contains("is 10 min") || said.contains("is 9 min 5")) && said.contains("NTP"),
+            "{said}"
+        );
+        ensure!(node.json(["directory", "list"])? == json!([]));
+        Ok(())
+    });
+}
+
+#[test]
+fn an_answers_file_sets_up_a_node_that_is_a_member_of_the_domain() {
+    lab::run(|lab| async move {
+        let answers = |password: &str| {
+            format!(
+                "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\n[directory.join]\nuser = 'Administrator'\npassword = '{password}'\n",
+                lab.dns_domain,
+                lab.dc_host,
+                lab.ca.display()
+            )
+        };
+        // Neither DNS nor the system's configuration names a KDC to the node: it has to know them from what it was given.
+        let nothing = lab.folder.join("no-realms.conf");
+        std::fs::write(&nothing, "[libdefaults]\ndns_lookup_kdc = false\n")?;
+        let options = NodeOptions {
+            more_answers: answers(&lab.admin_password),
+            environment: vec![("KRB5_CONFIG".to_owned(), nothing.display().to_string())],
+            ..NodeOptions::default()
+        };
+        // Nothing is made, neither here nor there, if it cannot work.
+        let error = node(options.clone()).err().map(|e| format!("{e:#}")).unwrap_or_default();
+        ensure!(error.contains("posthouse-mail has the service principal name"), "{error}");
+        free_names(&lab).await?;
+        let node = node(options)?;
+        mapped(&node, "alice").await?;
+        let (ccache, _) = ticket(&lab, "answers").await?;
+        signs_on(&ccache).await?;
+        ensure!(!node.log().contains(&lab.admin_password), "the password is in the log");
+        let list = node.json(["directory", "list"])?;
+        ensure!(list[0]["account"] == "POSTHOUSE$", "{list}");
+        // What Outlook asks for.
+        let outlook = lab
+            .exec("mail", "kvno")
+            .arg(format!("SMTPSVC/{HOST}"))
+            .env("KRB5CCNAME", &ccache)
+            .output()
+            .await?;
+        ensure!(outlook.status.success(), "{}", text(&outlook));
+        let findings = doctor(&node)?;
+        ensure!(verdicts(&findings).iter().all(|(_, verdict)| verdict == "ok"), "{findings:#}");
+        changes_arrive(&lab, &node).await
+    });
+}
+
+/// What the page shows of a user, or nothing.
+async fn user(node: &TestNode, name: &str) -> Option<Value> {
+    let users = node.json(["user", "list", name]).ok()?;
+    users["items"].as_array()?.iter().find(|user| user["name"] == name).cloned()
+}
+
+/// The directory tells of changes: they arrive long before the next reading is due.
+async fn changes_arrive(lab: &AdLab, node: &TestNode) -> Result<()> {
+    node.json(["setting", "set", "sources.interval_seconds", "3600"])?;
+    let add = AdminOp::AddUser {
+        name: "newcomer".into(),
+        password: None,
+        attributes: json!({ "displayName": "New Comer" }),
+    };
+    type Seen = fn(Option<Value>) -> bool;
+    let steps: [(&str, AdminOp, Seen); 3] = [
+        ("a new user", add, |user| user.is_some()),
+        (
+            "another name",
+            AdminOp::Modify {
+                name: "newcomer".into(),
+                attributes: json!({ "displayName": "Old Hand" }),
+            },
+            |user| user.is_some_and(|user| user["display_name"] == "Old Hand"),
+        ),
+        ("a disabled user", AdminOp::Disable { name: "newcomer".into() }, |user| {
+            user.is_some_and(|user| !enabled(&user))
+        }),
+    ];
+    for (what, operation, seen) in steps {
+        lab.admin(&[operation]).await?;
+        let begin = Instant::now();
+        let changed = async || seen(user(node, "newcomer").await).then_some(());
+        wait_for(what, changed).await.with_context(|| node.log())?;
+        println!("{what} arrived after {:?}", begin.elapsed());
+        ensure!(begin.elapsed() < Duration::from_secs(25), "{what} took {:?}", begin.elapsed());
+    }
+    Ok(())
+}
+
+fn enabled(user: &Value) -> bool {
+    user["enabled"] == true
+}
+
+/// Kills the node while it changes the machine's password: before the directory knows it, around that moment, and after.
+#[test]
+fn a_node_that_dies_while_its_key_is_changed_takes_tickets_all_the_time() {
+    lab::run(|lab| async move {
+        free_names(&lab).await?;
+        let mut node = node(NodeOptions::default())?;
+        joined(&node, &lab, &[])?;
+        mapped(&node, "alice").await?;
+        let mut versions = Vec::new();
+        for (round, delay) in [400, 1_040, 1_070, 1_110].into_iter().enumerate() {
+            let (before, _) = ticket(&lab, &format!("before-{round}")).await?;
+            let mut rotating = Command::new(posthouse_tests::node::program());
+            rotating.args(["directory", "rotate-key", "--data"]).arg(node.data());
+            rotating.stdout(std::process::Stdio::null()).stderr(std::process::Stdio::null());
+            let mut rotating = rotating.kill_on_drop(true).spawn()?;
+            tokio::time::sleep(Duration::from_millis(delay)).await;
+            node.kill()?;
+            rotating.wait().await?;
+            node.spawn()?;
+            signs_on(&before).await.context("the old ticket")?;
+            let (after, version) = ticket(&lab, &format!("after-{round}")).await?;
+            signs_on(&after).await.with_context(|| format!("a new ticket, version {version}"))?;
+            let settled = async || {
+                let findings = node.json(["auth", "doctor"]).ok()?;
+                let bad = verdicts(&findings).into_iter().any(|(_, verdict)| verdict == "failed");
+                (!bad).then_some(())
+            };
+            wait_for("an account in order", settled).await.with_context(|| node.log())?;
+            versions.push(version);
+        }
+        println!("key versions after each death: {versions:?}");
+        let rotated = node.json(["directory", "rotate-key"])?;
+        ensure!(rotated["after"].as_u64() > rotated["before"].as_u64(), "{rotated}");
+        Ok(())
+    });
+}
+
+/// Names of the cluster's nodes in the lab's `/etc/hosts`.
+fn name_nodes(lab: &AdLab, cluster: &TestCluster) -> Result<()> {
+    use std::io::Write;
+    // this thread is inside the lab's host, whose files vanish with it
+    let present = std::fs::read_to_string("/etc/hosts")?;
+    ensure!(present.contains(&lab.dc_host), "not inside the lab");
+    let mut hosts = std::fs::OpenOptions::new().append(true).open("/etc/hosts")?;
+    for number in 1..=cluster.count() {
+        let address = cluster.node(number).port("imap").ip();
+        writeln!(hosts, "{address} {}", TestCluster::host(number))?;
+    }
+    Ok(())
+}
+
+async fn signs_on_to(lab: &AdLab, cluster: &TestCluster, number: usize) -> Result<()> {
+    let host = TestCluster::host(number);
+    let (ccache, _) = ticket_for(lab, &host, &host).await?;
+    let port = cluster.node(number).port("imap").port();
+    let signed_on = signs_on_at(&host, port, &ccache).await;
+    signed_on.with_context(|| cluster.node(number).log())
+}
+
+#[test]
+fn all_nodes_of_a_cluster_share_one_machine_account_and_new_ones_follow() {
+    lab::run(|lab| async move {
+        let mut cluster = TestCluster::start(2)?;
+        let shared = ["--name", "shared.example.test"];
+        joined(cluster.node(2), &lab, &shared)?;
+        mapped(cluster.node(1), "alice").await?;
+        name_nodes(&lab, &cluster)?;
+        for number in [1, 2] {
+            signs_on_to(&lab, &cluster, number).await?;
+        }
+        // The third node: the keytab follows, the names need an administrator.
+        cluster.add("main")?;
+        cluster.wait_until_whole()?;
+        name_nodes(&lab, &cluster)?;
+        let third = TestCluster::host(3);
+        let follows = async || {
+            let list = cluster.node(1).json(["directory", "list"]).ok()?;
+            list[0]["hosts"].as_array()?.iter().any(|host| *host == third).then_some(list)
+        };
+        let list = wait_for("the name of the third node", follows).await?;
+        ensure!(list[0]["missing"].to_string().contains(&format!("imap/{third}")), "{list}");
+        let findings = doctor(cluster.node(3))?;
+        ensure!(findings.to_string().contains(&format!("setspn -S imap/{third}")), "{findings:#}");
+        let file = password_file(cluster.node(3), "admin", &lab.admin_password)?;
+        let set = cluster.node(3).json([
+            "directory",
+            "set-names",
+            "--user",
+            "Administrator",
+            "--password-file",
+            &file,
+        ])?;
+        ensure!(set["notes"] == json!([]), "{set}");
+        signs_on_to(&lab, &cluster, 3).await?;
+        // A new key is taken by all.
+        cluster.node(1).json(["directory", "rotate-key"])?;
+        for number in 1..=3 {
+            signs_on_to(&lab, &cluster, number).await?;
+        }
+        Ok(())
+    });
+}
+
+/// Every node has the machine account's password and the keys of all services on its disk.
+#[test]
+fn what_a_removed_node_knows_of_the_domain_is_worth_nothing() {
+    lab::run(|lab| async move {
+        let mut cluster = TestCluster::start(3)?;
+        joined(cluster.node(1), &lab, &["--name", "shared.example.test"])?;
+        mapped(cluster.node(2), "alice").await?;
+        name_nodes(&lab, &cluster)?;
+        let host = TestCluster::host(1);
+        let (before, old) = ticket_for(&lab, &host, "before").await?;
+        let at_first = cluster.node(1).port("imap").port();
+        signs_on_at(&host, at_first, &before).await?;
+        let stolen = machine_keys(&lab).await?;
+        ensure!(is_machine(&lab, &stolen).await?, "these are the keys of the account");
+
+        // It is removed: another password follows by itself, and nobody notices.
+        cluster.kill(3)?;
+        cluster.node(1).json(["cluster", "remove", "3", "--force", "--yes"])?;
+        let changed = async || {
+            let list = cluster.node(1).json(["directory", "list"]).ok()?;
+            (list[0]["key_version"].as_u64()? > old.into()).then_some(())
+        };
+        wait_for("another password", changed).await.with_context(|| cluster.logs())?;
+        ensure!(!is_machine(&lab, &stolen).await?, "the domain takes the old keys");
+        signs_on_at(&host, at_first, &before).await.context("a ticket from before")?;
+        for number in [1, 2] {
+            signs_on_to(&lab, &cluster, number).await?;
+        }
+
+        // Whoever has the old keys could still make tickets for these nodes: not any more.
+        let (between, _) = ticket_for(&lab, &host, "between").await?;
+        cluster.node(2).json(["directory", "rotate-key", "--now"])?;
+        for (ticket, what) in [(&before, "before"), (&between, "between")] {
+            let taken = signs_on_at(&host, at_first, ticket).await;
+            ensure!(taken.is_err(), "a ticket from {what} is taken");
+        }
+        for number in [1, 2] {
+            signs_on_to(&lab, &cluster, number).await?;
+            let node = cluster.node(number);
+            let alice = lab.account("alice");
+            Imap::sign_on(node.port("imaps"), &node.ca(), "alice", &alice.password)?;
+        }
+        Ok(())
+    });
+}
+
+/// The keys of the machine account, as the domain has them.
+async fn machine_keys(lab: &AdLab) -> Result<PathBuf> {
+    let file = lab.folder.join("keytabs/stolen.keytab");
+    let mut export = lab.exec("dc1", "samba-tool");
+    export.args(["domain", "exportkeytab", "--principal=POSTHOUSE$"]).arg(&file);
+    let output = export.output().await?;
+    ensure!(output.status.success(), "{}", text(&output));
+    Ok(file)
+}
+
+/// Whether the domain takes whoever has these keys for the machine.
+async fn is_machine(lab: &AdLab, keys: &std::path::Path) -> Result<bool> {
+    let mut kinit = lab.exec("mail", "kinit");
+    kinit.args(["-k", "-c", "MEMORY:", "-t"]).arg(keys).arg("POSTHOUSE$");
+    let output = kinit.output().await?;
+    let said = text(&output);
+    ensure!(output.status.success() || said.contains("reauthentication failed"), "{said}");
+    Ok(output.status.success())
+}

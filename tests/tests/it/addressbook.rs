@@ -1,0 +1,297 @@
+//! The address book of a running node with clients that people have: OpenLDAP's tools.
+
+use std::{
+    collections::BTreeMap,
+    io::Write,
+    process::{Command, Output, Stdio},
+};
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use ldap3::Scope;
+use posthouse_tests::{
+    cluster::{PATIENCE, wait},
+    dav::Dav,
+    node::{PASSWORD, TestNode},
+};
+
+#[path = "../../../directory/addressbook/tests/it/support/profiles.rs"]
+mod profiles;
+
+fn ldapsearch(node: &TestNode, service: &str, options: &[&str]) -> Output {
+    command(node, service, options).output().expect("ldapsearch starts: install ldap-utils")
+}
+
+fn command(node: &TestNode, service: &str, options: &[&str]) -> Command {
+    let scheme = if service == "ldaps" { "ldaps" } else { "ldap" };
+    let mut command = Command::new("ldapsearch");
+    command
+        .env("LDAPTLS_CACERT", node.ca())
+        .env("LDAPRC", "none")
+        .args(["-LLL", "-x", "-D", "anna@example.test", "-w", PASSWORD, "-H"])
+        .arg(format!("{scheme}://127.0.0.1:{}", node.port(service).port()))
+        .args(options);
+    command
+}
+
+/// Values of an attribute in the order in which they came.
+fn values(output: &Output, attribute: &str) -> Vec<String> {
+    let text = String::from_utf8_lossy(&output.stdout);
+    let start = format!("{attribute}: ");
+    text.lines().filter_map(|line| line.strip_prefix(&start).map(str::to_owned)).collect()
+}
+
+#[test]
+fn the_tools_of_openldap_page_and_sort() {
+    let node = TestNode::start().unwrap();
+    let people = "(&(objectClass=person)(mail=*))";
+    let all = ["Admin Example", "Anna Example", "Bob Example", "Chen Example"];
+    for (what, service, options, filter, want, code) in [
+        ("sorted, StartTLS", "ldap", &["-ZZ", "-E", "!sss=displayName"][..], people, &all[..], 0),
+        (
+            "backwards",
+            "ldaps",
+            &["-E", "!sss=-displayName"],
+            "(|(uid=bob)(uid=anna))",
+            &["Bob Example", "Anna Example"],
+            0,
+        ),
+        (
+            "by German rules",
+            "ldaps",
+            &["-E", "!sss=displayName:1.2.840.113556.1.4.1523"],
+            people,
+            &all,
+            0,
+        ),
+        ("no such rule", "ldaps", &["-E", "!sss=displayName:1.2.3.4"], people, &[], 12),
+        ("pages", "ldaps", &["-E", "pr=2/noprompt", "-E", "sss=displayName"], people, &all, 0),
+        (
+            "matched values",
+            "ldaps",
+            &["-E", "mv=(displayName=*anna*)"],
+            "(uid=anna)",
+            &["Anna Example"],
+            0,
+        ),
+        (
+            "old base",
+            "ldaps",
+            &["-b", "fn=public,fn=ContactRoot"],
+            "(cn=bob*)",
+            &["Bob Example"],
+            0,
+        ),
+        (
+            "an old base of another",
+            "ldaps",
+            &["-b", "cn=bob@example.test,fn=ContactRoot"],
+            "(cn=*)",
+            &[],
+            32,
+        ),
+    ] {
+        let base: &[&str] =
+            if options.contains(&"-b") { &[] } else { &["-b", "dc=example,dc=test"] };
+        let arguments = [options, base, &[filter, "displayName"]].concat();
+        let output = ldapsearch(&node, service, &arguments);
+        let found = (values(&output, "displayName"), output.status.code());
+        let want: Vec<String> = want.iter().map(|name| (*name).to_owned()).collect();
+        assert_eq!(found, (want, Some(code)), "{what}: {output:?}");
+    }
+}
+
+/// Windows of a list as somebody scrolls and types: `before/after/offset/count` or `before/after:value`.
+#[test]
+fn ldapsearch_scrolls_through_a_sorted_list() {
+    let node = TestNode::start().unwrap();
+    let windows = ["0/1/1/0", "0/1:c", "1/0/4/4", "1/1/2/4", "0/3/99/4", "0/0:zzz"];
+    let (base, first) = ("dc=example,dc=test", format!("!vlv={}", windows[0]));
+    let filter = "(&(objectClass=person)(mail=*))";
+    let options = ["-b", base, "-E", "!sss=displayName", "-E", &first, filter, "uid"];
+    let mut child = command(&node, "ldaps", &options)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    // what is no window ends the program
+    let typed = format!("{}\nq\n", windows[1..].join("\n"));
+    child.stdin.take().unwrap().write_all(typed.as_bytes()).unwrap();
+    let output = child.wait_with_output().unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    let shown: Vec<(String, &str)> = text
+        .split("Press [")
+        .filter_map(|part| part.split_once("# vlvResultpos="))
+        .map(|(entries, result)| {
+            let names = entries.lines().filter_map(|line| line.strip_prefix("uid: "));
+            (names.collect::<Vec<_>>().join(" "), result.lines().next().unwrap_or_default())
+        })
+        .collect();
+    let want = [
+        ("admin anna", "1"),
+        ("chen", "4"),
+        ("bob chen", "4"),
+        ("admin anna bob", "2"),
+        ("", "5"),
+        ("", "5"),
+    ];
+    let want = want.map(|(names, at)| (names.into(), format!("{at} count=4 context= (0) Success")));
+    let shown: Vec<(String, String)> =
+        shown.into_iter().map(|(names, result)| (names, result.to_owned())).collect();
+    assert_eq!(shown, want, "{output:?}");
+}
+
+/// Names and first values of the entries of an answer.
+fn entries(output: &Output) -> Vec<(String, BTreeMap<String, String>)> {
+    let text = String::from_utf8_lossy(&output.stdout);
+    let mut entries = Vec::new();
+    for entry in text.split("\n\n") {
+        let mut values = BTreeMap::new();
+        for line in entry.lines() {
+            let Some((name, value)) = line.split_once(": ") else { continue };
+            let (name, value) = match name.strip_suffix(':') {
+                Some(name) => {
+                    let bytes = STANDARD.decode(value).unwrap();
+                    (name, String::from_utf8_lossy(&bytes).into_owned())
+                }
+                None => (name, value.to_owned()),
+            };
+            values.entry(name.to_owned()).or_insert(value);
+        }
+        if let Some(dn) = values.remove("dn") {
+            entries.push((dn, values));
+        }
+    }
+    entries
+}
+
+#[test]
+fn each_client_finds_at_a_whole_node_what_it_asks_for() {
+    let node = TestNode::start().unwrap();
+    for (kind, name, fields) in [
+        (
+            "user",
+            "anna",
+            &[
+                "display_name=Anna Müller",
+                "addresses=[\"a.mueller\"]",
+                "person.given_name=Anna",
+                "person.surname=Müller",
+                "person.title=Head of Tests",
+                "person.department=Quality",
+                "person.company=Example",
+                "person.phone=+49 30 123-4567",
+                "person.fax=+49 30 123-4500",
+                "person.home_phone=+49 30 77-55",
+                "person.postal_address=Main $treet 1\n12345 Town",
+            ][..],
+        ),
+        ("user", "bob", &["display_name=Bob Smith-Jones", "person.given_name=Bob"]),
+    ] {
+        node.json([&[kind, "set", name], fields].concat()).unwrap();
+    }
+    // who is there in the other test too
+    let known = ["uid=anna,", "uid=bob,", "cn=team,"];
+    for sent in profiles::SENT {
+        let scope = match sent.scope {
+            Scope::Base => "base",
+            Scope::OneLevel => "one",
+            Scope::Subtree => "sub",
+        };
+        // the group has another name here
+        let filter = sent.filter.replace("the team", "team");
+        let head = ["-o", "ldif-wrap=no", "-b", sent.base, "-s", scope, &filter];
+        let output = ldapsearch(&node, "ldaps", &[&head, sent.attributes].concat());
+        assert!(output.status.success(), "{}: {output:?}", sent.client);
+        let found = entries(&output);
+        for name in known {
+            let there = found.iter().any(|(dn, _)| dn.starts_with(name));
+            assert_eq!(there, sent.finds.contains(&name), "{}: {name} {found:?}", sent.client);
+        }
+        let first = found.iter().find(|(dn, _)| dn.starts_with(sent.finds[0]));
+        for (name, value) in sent.shows.iter().filter(|(name, _)| !name.ends_with("Photo")) {
+            let value = if *value == "The Team" { "team" } else { value };
+            let shown = first.and_then(|(_, values)| values.get(*name)).map(String::as_str);
+            assert_eq!(shown, Some(value), "{}: {name} {found:?}", sent.client);
+        }
+    }
+}
+
+#[test]
+fn own_contacts_are_found_by_their_owner_and_by_nobody_else() {
+    let node = TestNode::start().unwrap();
+    let [anna, bob] = ["anna", "bob"].map(|user| Dav::new(&node, Vec::new(), user).unwrap());
+    let path = |dav: &Dav, name: &str| format!("/dav/card/{}/contacts/{name}.vcf", dav.id);
+    let put = |dav: &Dav, name: &str, shown: &str| {
+        let card = format!(
+            "BEGIN:VCARD\r\nVERSION:3.0\r\nUID:{name}\r\nFN:{shown}\r\nEMAIL:{name}@far.test\r\nEND:VCARD\r\n"
+        );
+        let stored =
+            dav.send("PUT", &path(dav, name), &["Content-Type: text/vcard"], &card).unwrap();
+        assert!(matches!(stored.status, 201 | 204), "{stored:?}");
+    };
+    put(&anna, "bodo", "Bodo Baker");
+    put(&anna, "bea", "Bea Brook");
+    put(&bob, "boris", "Boris Secret");
+    let search = |user: &str, base: &str, more: &[&str]| {
+        let mut command = Command::new("ldapsearch");
+        command.env("LDAPTLS_CACERT", node.ca()).env("LDAPRC", "none");
+        command.args([
+            "-LLL",
+            "-x",
+            "-o",
+            "ldif-wrap=no",
+            "-D",
+            user,
+            "-w",
+            PASSWORD,
+            "-b",
+            base,
+            "-H",
+        ]);
+        command.arg(format!("ldaps://127.0.0.1:{}", node.port("ldaps").port()));
+        command.args(more).args(["(&(objectClass=person)(cn=b*))", "cn"]);
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        // ends the scrolling; other searches may be over already
+        let _ = child.stdin.take().unwrap().write_all(b"q\n");
+        child.wait_with_output().unwrap()
+    };
+    // contacts are read within a second on a quiet machine, and changes show after some
+    let shows = |user: &str, base: &str, more: &[&str], wanted: &[&str]| {
+        wait(PATIENCE, || {
+            let output = search(user, base, more);
+            let mut found = values(&output, "cn");
+            found.sort();
+            found.dedup();
+            anyhow::ensure!(found == wanted, "{user} at {base:?} with {more:?}: {output:?}");
+            Ok(output)
+        })
+        .unwrap()
+    };
+    let (own, root) = ("fn=personal,fn=ContactRoot", "fn=ContactRoot");
+    let (hers, all) = (["Bea Brook", "Bodo Baker"], ["Bea Brook", "Bob Example", "Bodo Baker"]);
+    let scroll = ["-E", "!sss=cn", "-E", "!vlv=0/9/1/0"];
+    let name = values(&shows("anna", own, &[], &hers), "dn").remove(0);
+    assert_eq!(values(&search("anna", &name, &["-s", "base"]), "dn"), [name.as_str()]);
+    assert_eq!(search("bob", &name, &["-s", "base"]).status.code(), Some(32));
+    shows("anna", "fn=Contacts,cn=anna@example.test,fn=ContactRoot", &[], &hers);
+    shows("anna", "", &[], &all);
+    shows("anna", root, &["-E", "pr=1/noprompt"], &all);
+    shows("anna", root, &scroll, &all);
+    for base in ["dc=example,dc=test", "fn=public,fn=ContactRoot"] {
+        shows("anna", base, &[], &["Bob Example"]);
+    }
+    // lists to scroll in are kept, and one for all must have nobody's contacts
+    shows("anna", "", &scroll, &["Bob Example"]);
+    shows("bob", root, &scroll, &["Bob Example", "Boris Secret"]);
+    shows("chen", "", &[], &["Bob Example"]);
+
+    put(&anna, "bodo", "Bodo Miller");
+    assert_eq!(anna.send("DELETE", &path(&anna, "bea"), &[], "").unwrap().status, 204);
+    shows("anna", root, &scroll, &["Bob Example", "Bodo Miller"]);
+}

@@ -1,0 +1,38 @@
+//! The appliance: its image is built from Debian packages and this program, and started in a virtual machine. The long
+//! scenarios are in `make image-test`.
+
+use std::{fs, path::Path, process::Command};
+
+use posthouse_tests::node::program;
+
+/// Runs a command that lets others go first: an emulated machine can wait. Its output is shown if it fails.
+fn run(command: &str, arguments: &[&str], environment: &[(&str, &Path)]) {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let mut patient = Command::new("nice");
+    patient.args(["-n", "5", command]).args(arguments).current_dir(root);
+    let output = patient.envs(environment.iter().copied()).output().unwrap();
+    let (printed, told) =
+        (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    println!("{printed}");
+    assert!(output.status.success(), "{command} {arguments:?}:\n{printed}\n{told}");
+}
+
+#[test]
+fn an_image_that_was_just_built_starts_takes_mail_and_updates_itself() {
+    let folder = tempfile::tempdir().unwrap();
+    let (image, work) = (folder.path().join("1.0.0"), folder.path().join("work"));
+    fs::create_dir(&work).unwrap();
+    let (program, key) = (program(), folder.path().join("signing.key"));
+    let environment = [
+        ("IMAGE_VERSION", Path::new("1.0.0")),
+        ("IMAGE_DEBUG", Path::new("1")),
+        ("IMAGE_OUT", &image),
+        ("IMAGE_BUILDER", &program),
+        ("IMAGE_SIGNING_KEY", &key),
+        ("POSTHOUSE", &program),
+        ("PYTHONDONTWRITEBYTECODE", Path::new("1")),
+    ];
+    run("image/build", &["raw"], &environment);
+    let (image, work) = (image.display().to_string(), work.display().to_string());
+    run("python3", &["tests/image/scenarios.py", &image, &work, "short"], &environment);
+}

@@ -1,0 +1,47 @@
+//! What the units of the appliance may do, as systemd itself scores it: from 0 (a sandbox) to 10 (everything).
+
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+/// Units, and the most that they may score, in tenths. The node has no rights; what runs beside it is root and only
+/// without what it never needs.
+const LIMITS: &[(&str, u32)] = &[
+    ("posthouse.service", 16),
+    ("posthouse-host.service", 60),
+    ("posthouse-trial.service", 60),
+    ("posthouse-console@tty1.service", 60),
+    ("posthouse-update@1.service", 35),
+];
+
+/// All units in one folder, as they lie in the image.
+fn units(folder: &Path) {
+    let image = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../image");
+    let overlay = image.join("overlay/usr/lib/systemd/system/.");
+    let copied = Command::new("cp").arg("-r").args([&overlay, &folder.to_owned()]).status();
+    assert!(copied.unwrap().success());
+    std::fs::copy(image.join("posthouse.service"), folder.join("posthouse.service")).unwrap();
+    for (template, instance) in [("console@", "tty1"), ("update@", "1")] {
+        let path = |instance: &str| folder.join(format!("posthouse-{template}{instance}.service"));
+        std::fs::copy(path(""), path(instance)).unwrap();
+    }
+}
+
+#[test]
+fn no_unit_of_the_appliance_may_do_more_than_it_needs() {
+    let folder = tempfile::tempdir().unwrap();
+    units(folder.path());
+    for (unit, limit) in LIMITS {
+        let output = Command::new("systemd-analyze")
+            .args(["security", "--no-pager", "--offline=true", &format!("--threshold={limit}")])
+            .arg(folder.path().join(unit))
+            .output()
+            .unwrap();
+        let said = String::from_utf8_lossy(&output.stdout);
+        let score = said.lines().last().unwrap_or_default();
+        assert!(score.contains("exposure level"), "{unit}: {output:?}");
+        assert!(output.status.success(), "{unit} may do more than {limit} tenths: {said}");
+        println!("{score}");
+    }
+}

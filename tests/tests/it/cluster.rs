@@ -1,0 +1,662 @@
+//! Three nodes as one domain: they join by code, any of them serves any user, one dies, lines are cut, mailboxes move.
+
+use std::{
+    fs,
+    os::unix::fs::{MetadataExt, PermissionsExt, chown},
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+    sync::atomic::{AtomicBool, Ordering},
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, ensure};
+use posthouse_tests::{
+    checker::{Verdict, judge},
+    cluster::{ClusterOptions, TestCluster, wait},
+    load::{Endpoint, Load, LoadOptions, SETTING, last_views, message},
+    no_names::no_names,
+    node::{PASSWORD, TestNode, program},
+    wire::{Imap, Lines, Smtp},
+};
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A setting that the clients of the load do not change.
+const OTHER: &str = "ldap.time_limit_seconds";
+
+fn imap(cluster: &TestCluster, node: usize, user: &str) -> Imap {
+    Endpoint::of(cluster, node).unwrap().imap(user, PATIENCE).unwrap()
+}
+
+fn deliver(cluster: &TestCluster, node: usize, user: &str, id: &str) -> String {
+    cluster.deliver(node, user, id).unwrap()
+}
+
+/// Waits until a user has these messages and no others, as a node shows them.
+fn has(cluster: &TestCluster, node: usize, user: &str, ids: &[&str]) {
+    cluster.wait_for_inbox(node, user, ids).unwrap();
+}
+
+/// What the program says when it is told something that it refuses.
+fn refused(node: &TestNode, words: &[&str]) -> String {
+    let output = node.command(words).unwrap();
+    assert!(!output.status.success(), "{words:?}: {output:?}");
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+/// What node 1 says about a node.
+fn state(cluster: &TestCluster, number: u64) -> anyhow::Result<serde_json::Value> {
+    let status = cluster.status(1)?;
+    let nodes = status["nodes"].as_array().context("no nodes")?;
+    nodes.iter().find(|node| node["id"] == number).cloned().context("not listed")
+}
+
+fn judged(cluster: &TestCluster, load: Load, options: &LoadOptions) -> Verdict {
+    let history = load.finish();
+    cluster.wait_until_whole().unwrap();
+    let (last, damaged) = last_views(cluster, 1, &options.mailboxes).unwrap();
+    let verdict = judge(&history, &last, &damaged);
+    assert!(verdict.violations.is_empty(), "{verdict:#?}");
+    verdict
+}
+
+/// Milliseconds from the delivery on one node until IDLE on another one tells of it.
+fn wakes(idle: &mut Imap, smtp: &mut Smtp, id: &str) -> Duration {
+    idle.0.send(b"t IDLE\r\n").unwrap();
+    while !idle.0.line().unwrap().starts_with('+') {}
+    let begin = Instant::now();
+    let reply = smtp.deliver("anna@example.test", &message(id)).unwrap();
+    assert!(reply.starts_with("250"), "{reply}");
+    while !idle.0.line().unwrap().contains("EXISTS") {}
+    let took = begin.elapsed();
+    idle.0.send(b"DONE\r\n").unwrap();
+    while !idle.0.line().unwrap().starts_with("t OK") {}
+    took
+}
+
+/// The longest that a mail program waits for an answer to a change of its mailbox while something happens.
+fn longest_wait(cluster: &TestCluster, user: &str, happens: impl FnOnce()) -> Duration {
+    let mut program = imap(cluster, 2, user);
+    program.ok("SELECT INBOX").unwrap();
+    // if what happens fails, that is not waited for
+    let (done, end) = (AtomicBool::new(false), Instant::now() + PATIENCE * 8);
+    std::thread::scope(|scope| {
+        let changes = scope.spawn(|| {
+            let mut longest = Duration::ZERO;
+            while !done.load(Ordering::Relaxed) && Instant::now() < end {
+                for change in ["+", "-"] {
+                    let begin = Instant::now();
+                    program.ok(&format!("STORE 1 {change}FLAGS (\\Flagged)")).unwrap();
+                    longest = longest.max(begin.elapsed());
+                }
+                std::thread::sleep(Duration::from_millis(10));
+            }
+            longest
+        });
+        happens();
+        done.store(true, Ordering::Relaxed);
+        changes.join().unwrap()
+    })
+}
+
+#[test]
+fn any_node_serves_any_user() {
+    let cluster = TestCluster::start(3).unwrap();
+    for (from, to) in [(1, 3), (2, 1), (3, 2)] {
+        let id = format!("from-{from}");
+        assert!(deliver(&cluster, from, "bob", &id).starts_with("250"));
+        let ids = imap(&cluster, to, "bob").message_ids("INBOX").unwrap();
+        assert!(ids.contains(&id), "node {to} shows {ids:?}");
+    }
+
+    let mut idle = imap(&cluster, 3, "anna");
+    idle.ok("SELECT INBOX").unwrap();
+    let mut smtp = Endpoint::of(&cluster, 1).unwrap().smtp(PATIENCE).unwrap();
+    // the machine may be busy with other tests: at the latest when it is quiet, most come at once
+    let mut round = 0..;
+    wait(PATIENCE, || {
+        let round = round.next().context("no more rounds")?;
+        let wake = |number| wakes(&mut idle, &mut smtp, &format!("idle-{round}-{number}"));
+        let mut times: Vec<_> = (0..9).map(wake).collect();
+        times.sort();
+        ensure!(times[times.len() / 2] < Duration::from_millis(200), "{times:?}");
+        Ok(())
+    })
+    .unwrap();
+
+    let waited = longest_wait(&cluster, "anna", || {
+        [2, 3].into_iter().for_each(|store| cluster.move_mailbox("anna", store).unwrap());
+    });
+    assert!(waited < Duration::from_secs(1), "a mailbox stood still for {waited:?} as it moved");
+
+    // what is set on one node holds on all of them, and everybody can sign on to the address book
+    let web = Endpoint::of(&cluster, 2).unwrap().web(PATIENCE).unwrap();
+    wait(PATIENCE, || {
+        let (status, text) = web.set(SETTING, 777)?;
+        ensure!(status == 200, "{status} {text}");
+        Ok(())
+    })
+    .unwrap();
+    for number in 1..=3 {
+        let node = cluster.node(number);
+        wait(PATIENCE, || {
+            let shown = Endpoint::of(&cluster, number)?.web(PATIENCE)?.setting(SETTING)?;
+            ensure!(shown == 777, "node {number} shows {shown}");
+            Ok(())
+        })
+        .unwrap();
+        let output = Command::new("ldapsearch")
+            .env("LDAPTLS_CACERT", node.ca())
+            .args(["-LLL", "-x", "-b", "", "-D", "anna@example.test", "-w", PASSWORD, "-H"])
+            .arg(format!("ldaps://127.0.0.1:{}", node.port("ldaps").port()))
+            .args(["(mail=chen@example.test)", "mail"])
+            .output()
+            .unwrap();
+        let text = String::from_utf8_lossy(&output.stdout).into_owned();
+        assert!(text.contains("mail: chen@example.test"), "node {number}: {text} {output:?}");
+    }
+}
+
+#[test]
+fn a_node_waits_until_it_is_let_in_where_settings_ask_for_it() {
+    let node = TestNode::start().unwrap();
+    node.json(["setting", "set", "cluster.confirm_joins", "true"]).unwrap();
+    let code = node.json(["cluster", "invite"]).unwrap()["code"].as_str().unwrap().to_owned();
+    let join = |host: &str| {
+        let mut join = Command::new(program());
+        join.args(["join", &code, "--host", host, "--listen", "free", "--data"]);
+        join.arg(node.scratch().join(host)).stdout(Stdio::piped()).stderr(Stdio::piped());
+        join
+    };
+    let first = join("b.example.test").spawn().unwrap();
+    let waiting = wait(PATIENCE, || {
+        let invites = node.json(["cluster", "invites"])?;
+        let waiting = invites[0]["waiting"].clone();
+        ensure!(waiting["host"] == "b.example.test", "{invites}");
+        Ok(waiting)
+    })
+    .unwrap();
+    // somebody else who has the code gets nothing, and is told whom to look for
+    let second = join("c.example.test").output().unwrap();
+    let said = String::from_utf8_lossy(&second.stderr).into_owned();
+    assert!(!second.status.success() && said.contains("b.example.test at 127.0.0.1"), "{said}");
+    assert!(refused(&node, &["cluster", "admit", "c.example.test", "--yes"]).contains("waits"));
+    let nodes = |node: &TestNode| {
+        node.json(["cluster", "status"]).unwrap()["nodes"].as_array().unwrap().clone()
+    };
+    assert_eq!(nodes(&node).len(), 1);
+
+    node.json(["cluster", "admit", "b.example.test", "--yes"]).unwrap();
+    let first = first.wait_with_output().unwrap();
+    let said = String::from_utf8_lossy(&first.stderr).into_owned();
+    assert!(first.status.success(), "{said}");
+    assert!(said.contains(waiting["fingerprint"].as_str().unwrap()), "{said}");
+    assert_eq!(nodes(&node)[1]["host"], "b.example.test");
+}
+
+#[test]
+fn a_code_works_once_and_unchanged_and_a_removed_node_is_refused_for_good() {
+    let mut cluster = TestCluster::start(1).unwrap();
+    let code = cluster.invite(1).unwrap();
+    let join = |cluster: &mut TestCluster, code: String| {
+        format!("{:#}", cluster.add_with("main", Some(code)).unwrap_err()).to_lowercase()
+    };
+    let mut altered = code.clone().into_bytes();
+    let middle = altered.len() / 2;
+    altered[middle] = if altered[middle] == b'A' { b'B' } else { b'A' };
+    let altered = String::from_utf8(altered).unwrap();
+    cluster.stop(1).unwrap();
+    let error = join(&mut cluster, altered);
+    cluster.restart(1).unwrap();
+    // before anything is sent: the node that invites does not run
+    assert!(error.contains("altered"), "{error}");
+
+    let revoked = cluster.node(1).json(["cluster", "invite"]).unwrap();
+    cluster.node(1).json(["cluster", "revoke", revoked["id"].as_str().unwrap()]).unwrap();
+    let error = join(&mut cluster, revoked["code"].as_str().unwrap().to_owned());
+    assert!(error.contains("revoked"), "{error}");
+
+    assert_eq!(cluster.add_with("main", Some(code.clone())).unwrap(), 2);
+    let error = join(&mut cluster, code);
+    assert!(error.contains("used"), "{error}");
+    assert_eq!(cluster.add("main").unwrap(), 3);
+    cluster.wait_until_whole().unwrap();
+
+    assert!(deliver(&cluster, 3, "anna", "before").starts_with("250"));
+    let said = refused(cluster.node(1), &["cluster", "remove", "99", "--yes"]);
+    assert!(said.contains("99"), "{said}");
+    wait(PATIENCE, || cluster.node(1).json(["store", "drain", "3", "--yes"])).unwrap();
+    wait(PATIENCE, || {
+        let plan = cluster.node(1).command(["cluster", "remove", "3", "--dry-run"])?;
+        ensure!(plan.status.success(), "{plan:?}");
+        Ok(())
+    })
+    .unwrap();
+    wait(PATIENCE, || cluster.node(1).json(["cluster", "remove", "3", "--yes"])).unwrap();
+    wait(PATIENCE, || {
+        let three = state(&cluster, 3)?;
+        ensure!(three["state"] == "removed", "{three}");
+        Ok(())
+    })
+    .unwrap();
+    has(&cluster, 1, "anna", &["before"]);
+    assert!(deliver(&cluster, 1, "anna", "later").starts_with("250"));
+    // It comes back with its certificate and its log, and is not let in.
+    if cluster.node(3).is_running() {
+        let _ = cluster.kill(3);
+    }
+    let _ = cluster.restart(3);
+    std::thread::sleep(Duration::from_secs(1));
+    let three = state(&cluster, 3).unwrap();
+    assert_eq!((&three["state"], &three["reachable"]), (&"removed".into(), &false.into()));
+    has(&cluster, 1, "anna", &["before", "later"]);
+}
+
+/// All files and folders in a folder, itself included.
+fn everything_in(folder: &Path) -> Vec<PathBuf> {
+    let mut all = vec![folder.to_owned()];
+    let mut at = 0;
+    while let Some(path) = all.get(at).cloned() {
+        if path.is_dir() {
+            all.extend(path.read_dir().unwrap().map(|entry| entry.unwrap().path()));
+        }
+        at += 1;
+    }
+    all
+}
+
+#[test]
+fn what_root_lets_join_belongs_to_whom_the_folder_belongs_to() {
+    /// Whom the service runs as.
+    const SERVICE: u32 = 64_321;
+    if !nix::unistd::geteuid().is_root() {
+        eprintln!("left out: only root can act as somebody else");
+        return;
+    }
+    let cluster = TestCluster::start(1).unwrap();
+    let code = cluster.invite(1).unwrap();
+    let place = tempfile::tempdir().unwrap();
+    fs::set_permissions(place.path(), fs::Permissions::from_mode(0o755)).unwrap();
+    let data = place.path().join("posthouse");
+    fs::create_dir(&data).unwrap();
+    chown(&data, Some(SERVICE), Some(SERVICE)).unwrap();
+    let mut join = Command::new(program());
+    join.args(["join", &code, "--host", "n2.example.test", "--data"]).arg(&data);
+    let output = join.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let made = everything_in(&data);
+    assert!(made.len() > 3, "{made:?}");
+    for path in made {
+        let owner = fs::symlink_metadata(&path).unwrap();
+        assert_eq!((owner.uid(), owner.gid()), (SERVICE, SERVICE), "{}", path.display());
+    }
+}
+
+#[test]
+fn the_death_of_a_leader_and_a_cut_off_node_cost_nothing_that_was_acknowledged() {
+    let more_node_toml = format!("dns = '{}'\n", no_names().unwrap());
+    let options = ClusterOptions { more_node_toml, ..ClusterOptions::nodes(3) };
+    let mut cluster = TestCluster::with(options).unwrap();
+    // the clients stand for a gateway: what it brings is judged by where that had it from
+    let trust = ["setting", "set", "smtp.trusted_networks", "127.0.0.0/8"];
+    assert!(cluster.node(1).command(trust).unwrap().status.success());
+    let options = LoadOptions::default();
+    let load = Load::start(&cluster, options.clone()).unwrap();
+    load.wait_for(100, PATIENCE).unwrap();
+    let leader = cluster.wait_for_leader(1, 1, |_| true).unwrap();
+    cluster.kill(leader).unwrap();
+    load.refresh(&cluster);
+    load.wait_for(100, PATIENCE).unwrap();
+    cluster.restart(leader).unwrap();
+    load.refresh(&cluster);
+    load.wait_for(100, PATIENCE).unwrap();
+
+    // Cut off: the majority goes on, the minority says plainly that it cannot change settings.
+    let domain = cluster.wait_for_leader(1, 0, |_| true).unwrap();
+    cluster.cut(&[domain]);
+    let web = Endpoint::of(&cluster, domain).unwrap().web(PATIENCE).unwrap();
+    wait(PATIENCE, || {
+        let (status, text) = web.set(OTHER, 43)?;
+        ensure!(status == 503 && text.contains("read_only"), "{status} {text}");
+        ensure!(text.contains("settings are read-only"), "{text}");
+        Ok(())
+    })
+    .unwrap();
+    assert!(refused(cluster.node(domain), &["setting", "set", OTHER, "43"]).contains("read-only"));
+    load.wait_for(100, PATIENCE).unwrap();
+    cluster.heal().unwrap();
+    load.wait_for(100, PATIENCE).unwrap();
+    let verdict = judged(&cluster, load, &options);
+    assert!(verdict.acknowledged > 100 && verdict.registers.0 > 50, "{verdict:#?}");
+    let mut anna = imap(&cluster, 1, "anna");
+    anna.ok("SELECT INBOX").unwrap();
+    let mut count = |search: &str| {
+        let found = anna.ok(&format!("SEARCH {search}")).unwrap();
+        let found = found.iter().find_map(|line| line.strip_prefix("* SEARCH")).unwrap_or("");
+        found.split_ascii_whitespace().count()
+    };
+    let by_smtp = count("HEADER Delivered-To anna");
+    assert!(by_smtp > 20, "{by_smtp}");
+    assert_eq!(count("HEADER X-Posthouse-Rating take HEADER Delivered-To anna"), by_smtp);
+}
+
+#[test]
+fn a_session_survives_the_leader_of_its_store_whose_vote_another_node_gets_after_the_set_time() {
+    let mut cluster = TestCluster::start(4).unwrap();
+    let setting = ["setting", "set", "cluster.replace_after_seconds", "30"];
+    wait(PATIENCE, || {
+        let output = cluster.node(1).command(setting)?;
+        ensure!(output.status.success(), "{output:?}");
+        Ok(())
+    })
+    .unwrap();
+    assert!(deliver(&cluster, 1, "anna", "before").starts_with("250"));
+    let dead = cluster.wait_for_leader(1, 1, |_| true).unwrap();
+    let other = if dead == 2 { 3 } else { 2 };
+    let mut session = imap(&cluster, other, "anna");
+    assert_eq!(session.message_ids("INBOX").unwrap(), ["before"]);
+    cluster.kill(dead).unwrap();
+    let died = Instant::now();
+    wait(PATIENCE, || {
+        let reply = cluster.deliver(other, "anna", "after")?;
+        ensure!(reply.starts_with("250"), "{reply}");
+        Ok(())
+    })
+    .unwrap();
+    wait(PATIENCE, || {
+        let ids = session.message_ids("INBOX")?;
+        ensure!(ids == ["before", "after"], "{ids:?}");
+        Ok(())
+    })
+    .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+
+    wait(PATIENCE * 2, || {
+        let stores = cluster.status(other)?["stores"].clone();
+        let first = stores.as_array().into_iter().flatten().find(|store| store["id"] == 1);
+        let replicas = first.and_then(|store| store["replicas"].as_array()).context("no store")?;
+        let voters = replicas.iter().filter(|one| one["voter"] == true).map(|one| &one["node"]);
+        let voters: Vec<_> = voters.collect();
+        ensure!(voters.len() == 3 && !voters.iter().any(|node| **node == dead), "{replicas:?}");
+        Ok(())
+    })
+    .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+    assert!(died.elapsed() > Duration::from_secs(25), "not at once: it may come back");
+    assert_eq!(session.message_ids("INBOX").unwrap(), ["before", "after"]);
+}
+
+#[test]
+fn a_mailbox_moves_while_it_is_used() {
+    let cluster = TestCluster::start(3).unwrap();
+    let options = LoadOptions::default();
+    let load = Load::start(&cluster, options.clone()).unwrap();
+    load.wait_for(150, PATIENCE).unwrap();
+    for store in [2, 3] {
+        cluster.move_mailbox("anna", store).unwrap();
+        load.wait_for(100, PATIENCE).unwrap();
+    }
+    judged(&cluster, load, &options);
+}
+
+#[test]
+fn what_is_shared_is_seen_from_any_node_wherever_its_mailbox_goes() {
+    let cluster = TestCluster::start(3).unwrap();
+    let run = |words: &str| wait(PATIENCE, || cluster.node(1).json(words.split(' '))).unwrap();
+    for command in [
+        "shared-mailbox add info bob",
+        "folder share anna INBOX bob --access write",
+        "public-folder add News",
+        "public-folder add Holidays --kind calendar",
+        "folder share public-folders News bob --access write",
+        "deputy add info chen",
+        "deputy remove info chen",
+    ] {
+        run(command);
+    }
+    assert_eq!(run("shared-mailbox list")["items"][0]["members"][0]["mail"], "bob@example.test");
+    assert!(run("public-folder list").to_string().contains("@example.test (read)"));
+    for (user, store) in [("anna", 2), ("info", 3), ("public-folders", 3)] {
+        cluster.move_mailbox(user, store).unwrap();
+    }
+    let mut bob = imap(&cluster, 3, "bob");
+    bob.ok("SELECT Shared/anna/INBOX").unwrap();
+    wakes(&mut bob, &mut Endpoint::of(&cluster, 1).unwrap().smtp(PATIENCE).unwrap(), "offer");
+    bob.ok("COPY 1 Public/News").unwrap();
+    bob.ok("MOVE 1 Shared/info/INBOX").unwrap();
+    has(&cluster, 1, "anna", &[]);
+    assert_eq!(imap(&cluster, 2, "bob").message_ids("Shared/info/INBOX").unwrap(), ["offer"]);
+    let mut chen = imap(&cluster, 2, "chen");
+    assert_eq!(chen.message_ids("Public/News").unwrap(), ["offer"]);
+    assert!(chen.ok("EXAMINE Shared/info/INBOX").is_err());
+    run("folder unshare anna INBOX bob");
+    wait(PATIENCE, || {
+        ensure!(imap(&cluster, 3, "bob").ok("EXAMINE Shared/anna/INBOX").is_err(), "still shared");
+        Ok(())
+    })
+    .unwrap();
+}
+
+#[test]
+fn the_mailbox_of_a_removed_user_goes_to_another_one_whatever_dies_meanwhile() {
+    const IDS: [&str; 3] = ["a-plain", "b-flagged", "c-below"];
+    const FOLDER: &str = "Deleted mailbox - anna@example.test";
+    let mut cluster = TestCluster::start(3).unwrap();
+    cluster.move_mailbox("anna", 2).unwrap();
+    cluster.move_mailbox("bob", 3).unwrap();
+    for id in IDS {
+        assert!(deliver(&cluster, 1, "anna", id).starts_with("250"));
+    }
+    has(&cluster, 1, "anna", &IDS);
+    let mut anna = imap(&cluster, 1, "anna");
+    anna.ok("CREATE projects/old").unwrap();
+    anna.ok("SELECT INBOX").unwrap();
+    anna.ok("STORE 2 +FLAGS (\\Flagged seen-by-anna)").unwrap();
+    anna.ok("MOVE 3 projects/old").unwrap();
+
+    let order = ["user", "remove", "anna", "--mail-to", "bob"];
+    let tried = cluster.node(1).json([&order[..], &["--dry-run"]].concat()).unwrap();
+    assert_eq!((&tried["messages"], &tried["successor"]["folder"]), (&3.into(), &FOLDER.into()));
+    cluster.node(1).json(order).unwrap();
+    // whoever carries it on
+    let leader = cluster.leader(1, 0).unwrap().unwrap();
+    cluster.kill(leader).unwrap();
+    cluster.restart(leader).unwrap();
+    let gone = || {
+        let show = cluster.node(1).json(["user", "show", "anna"]);
+        ensure!(show.is_err(), "still there: {}", show?["successor"]);
+        let users = cluster.node(1).json(["user", "list"])?;
+        ensure!(users["total"].as_u64().is_some_and(|total| total > 1), "{users}");
+        anyhow::Ok(())
+    };
+    wait(PATIENCE, gone).unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+
+    let mut bob = imap(&cluster, 2, "bob");
+    let mut below = |folder: &str| bob.message_ids(&format!("\"{FOLDER}/{folder}\"")).unwrap();
+    assert_eq!(below("projects/old"), [IDS[2]]);
+    assert_eq!(below("INBOX"), IDS[..2]);
+    let flags = bob.ok("FETCH 2 (FLAGS)").unwrap();
+    assert!(flags[0].contains("\\Flagged") && flags[0].contains("seen-by-anna"), "{flags:?}");
+    let late = wait(PATIENCE, || cluster.deliver(2, "anna", "d-late")).unwrap();
+    assert!(late.starts_with("550"), "{late}");
+}
+
+#[test]
+fn with_the_line_between_sites_cut_each_side_works_and_mail_for_the_other_waits_and_comes_once() {
+    let mut options = ClusterOptions::nodes(3);
+    options.sites = ["berlin", "berlin", "hamburg"].map(str::to_owned).to_vec();
+    let cluster = TestCluster::with(options).unwrap();
+    // chen works in Hamburg
+    let alone = ["store", "set-replicas", "3", "1", "--yes"];
+    wait(PATIENCE, || cluster.node(1).json(alone)).unwrap();
+    cluster.move_mailbox("chen", 3).unwrap();
+    wait(PATIENCE, || {
+        let status = cluster.status(3)?;
+        let stores = status["stores"].as_array().context("no stores")?;
+        let three = stores.iter().find(|store| store["id"] == 3).context("no store 3")?;
+        ensure!(three["mailboxes"] == 1, "{three}");
+        ensure!(three["replicas"].as_array().is_some_and(|all| all.len() == 1), "{three}");
+        Ok(())
+    })
+    .unwrap();
+    assert!(deliver(&cluster, 1, "chen", "a-before").starts_with("250"));
+    has(&cluster, 3, "chen", &["a-before"]);
+
+    cluster.cut(&[3]);
+    // in Hamburg: sign-on, own mail, address book
+    let sent = wait(PATIENCE, || {
+        let mut smtp = Endpoint::of(&cluster, 3)?.smtp(PATIENCE)?;
+        let reply = smtp.deliver("chen@example.test", &message("b-hamburg"))?;
+        ensure!(reply.starts_with("250"), "{reply}");
+        Ok(())
+    });
+    sent.unwrap();
+    has(&cluster, 3, "chen", &["a-before", "b-hamburg"]);
+    // in Berlin, and from one to the other
+    for (node, user, id) in
+        [(1, "anna", "c-berlin"), (2, "chen", "d-to-hamburg"), (3, "anna", "e-to-berlin")]
+    {
+        wait(PATIENCE, || {
+            let reply = deliver(&cluster, node, user, id);
+            ensure!(reply.starts_with("250"), "{id}: {reply}");
+            Ok(())
+        })
+        .unwrap();
+    }
+    has(&cluster, 2, "anna", &["c-berlin"]);
+    has(&cluster, 3, "chen", &["a-before", "b-hamburg"]);
+    cluster.heal().unwrap();
+    has(&cluster, 1, "chen", &["a-before", "b-hamburg", "d-to-hamburg"]);
+    has(&cluster, 3, "anna", &["c-berlin", "e-to-berlin"]);
+    // and not once more
+    std::thread::sleep(Duration::from_secs(1));
+    has(&cluster, 3, "chen", &["a-before", "b-hamburg", "d-to-hamburg"]);
+    has(&cluster, 1, "anna", &["c-berlin", "e-to-berlin"]);
+}
+
+#[test]
+fn a_sign_on_that_failed_at_one_node_is_explained_by_every_other() {
+    let mut cluster = TestCluster::start(3).unwrap();
+    let second = cluster.node(2);
+    assert!(Imap::sign_on(second.port("imaps"), &second.ca(), "anna", "wrong").is_err());
+    let explained = |number: usize| {
+        let output = cluster.node(number).command(["auth", "explain", "anna"]).unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let [out, err] =
+            [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
+        (out, err)
+    };
+    for number in 1..=3 {
+        let (out, err) = explained(number);
+        assert!(out.contains("[wrong-password]"), "node {number}: {out}{err}");
+        assert!(out.contains(&TestCluster::host(2)) && err.is_empty(), "node {number}: {out}{err}");
+    }
+    cluster.kill(2).unwrap();
+    let (out, err) = {
+        let output = cluster.node(1).command(["auth", "explain", "anna"]).unwrap();
+        [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap()).into()
+    };
+    assert!(!out.contains("[wrong-password]") && err.contains(&TestCluster::host(2)), "{out}{err}");
+}
+
+#[test]
+fn guesses_at_three_nodes_lock_an_account_like_guesses_at_one() {
+    let cluster = TestCluster::start(3).unwrap();
+    let sign_on = |number: usize, password: &str| {
+        let node = cluster.node(number);
+        Imap::sign_on(node.port("imaps"), &node.ca(), "anna", password).map(|_| ())
+    };
+    let all = |password: &str| -> Vec<bool> {
+        (1..=3).map(|number| sign_on(number, password).is_ok()).collect()
+    };
+    assert_eq!(all(PASSWORD), [true; 3]);
+    // five at each, of ten that are allowed
+    for _ in 0..5 {
+        assert_eq!(all("wrong"), [false; 3]);
+    }
+    let again = all(PASSWORD);
+    assert_eq!(again, [false; 3], "each node has counted for itself\n{}", cluster.logs());
+    let unlocked = cluster.node(2).command(["user", "unlock", "anna"]).unwrap();
+    assert!(unlocked.status.success(), "{unlocked:?}");
+    wait(PATIENCE, || {
+        ensure!(all(PASSWORD) == [true; 3], "still locked");
+        Ok(())
+    })
+    .unwrap();
+}
+
+#[test]
+fn what_one_node_has_judged_counted_and_logged_is_known_at_the_others() {
+    let more_node_toml = format!("dns = '{}'\n", no_names().unwrap());
+    let cluster =
+        TestCluster::with(ClusterOptions { more_node_toml, ..ClusterOptions::nodes(2) }).unwrap();
+    let told = |number: usize, words: &[&str]| {
+        let output = cluster.node(number).command(words).unwrap();
+        assert!(output.status.success(), "{words:?}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let set = |name: &str, value: &str| {
+        told(1, &["setting", "set", name, value]);
+        // a node has all that came before its own change
+        told(2, &["setting", "set", name, value]);
+    };
+    set("smtp.trusted_networks", "127.0.0.0/8");
+    let reply = deliver(&cluster, 2, "bob", "missed");
+    let id = reply.split("(id ").nth(1).unwrap().split(')').next().unwrap();
+    let events = |wanted: &str| {
+        wait(PATIENCE, || {
+            let found = cluster.node(1).json(["message", id])?;
+            let mut items = found["items"].as_array().context("no items")?.iter();
+            items.find(|event| event["what"] == wanted).cloned().with_context(|| found.to_string())
+        })
+        .unwrap()
+    };
+    assert_eq!(events("accepted")["node"], TestCluster::host(2));
+    has(&cluster, 1, "bob", &["missed"]);
+    assert_eq!(told(1, &["message", id, "--is", "spam"]).trim(), "Its words are learnt.");
+    assert_eq!(events("corrected")["node"], TestCluster::host(2));
+    assert!(refused(cluster.node(1), &["message", "0123", "--is", "wanted"]).contains("message"));
+    let web = Endpoint::of(&cluster, 1).unwrap().web(PATIENCE).unwrap();
+    let (status, _, lines) =
+        web.request("GET", &format!("/api/v1/logs?contains={id}"), None).unwrap();
+    assert!(
+        status == 200 && lines.contains(&format!("\"node\":\"{}\"", TestCluster::host(2))),
+        "{lines}"
+    );
+
+    told(1, &["rules", "away", "bob", "On holiday", "--until", "2999-01-01"]);
+    let file = cluster.node(1).scratch().join("rules.json");
+    fs::write(&file, told(1, &["rules", "show", "bob"])).unwrap();
+    told(1, &["rules", "away", "bob"]);
+    told(1, &["rules", "set", "chen", file.to_str().unwrap()]);
+    for (user, enabled) in [("bob", false), ("chen", true)] {
+        let shown = cluster.node(1).json(["rules", "show", user]).unwrap();
+        assert_eq!(shown["rules"]["away"]["enabled"], enabled, "{shown}");
+    }
+
+    // two nodes give no more than one, and lock together. A new day may begin meanwhile, once.
+    set("smtp.outside_recipients_daily", "2");
+    let sent = std::cell::Cell::new(0);
+    let send = |number: usize| {
+        let node = cluster.node(number);
+        let mut smtp =
+            Smtp::greet(Lines::tls(node.port("submissions"), &node.ca()).unwrap()).unwrap();
+        let plain = base64::Engine::encode(
+            &base64::engine::general_purpose::STANDARD,
+            format!("\0anna\0{PASSWORD}"),
+        );
+        let auth = format!("AUTH PLAIN {plain}");
+        for line in [&auth, "MAIL FROM:<anna@example.test>", "RCPT TO:<pal@far.test>", "DATA"] {
+            let reply = smtp.command(line).unwrap();
+            assert!(reply.starts_with(['2', '3']), "{reply}");
+        }
+        // the same message would count once
+        let body = sent.replace(sent.get() + 1);
+        smtp.command(&format!("Subject: x\r\n\r\n{body}\r\n.")).unwrap()[..3].to_owned()
+    };
+    let day = || std::time::UNIX_EPOCH.elapsed().unwrap().as_secs() / 86_400;
+    let (first, codes) = (day(), [1, 2, 1, 2, 1, 2].map(send));
+    if first == day() {
+        assert_eq!(codes, ["250", "250", "451", "451", "451", "550"]);
+        told(2, &["user", "unlock", "anna"]);
+        assert_eq!(send(2), "451");
+    }
+}

@@ -1,0 +1,249 @@
+//! Why a sign-on fails, as an administrator reads it: causes of the guide's table that a real domain controller and real
+//! tickets can bring about, each with its code, its sentence and its remedy. Prints the table.
+
+use std::net::IpAddr;
+
+use anyhow::{Context, Result, ensure};
+use posthouse_auth::{Origin, Service, Step};
+use posthouse_directory::key;
+use posthouse_tests::{
+    lab::{self, AdLab, AdminOp},
+    sasl::{Client as _, Ntlm, Spnego},
+    site::{Client, Site, actor, exchange, origin, python, site},
+};
+use serde_json::json;
+use tokio::process::Command;
+
+const OURS: &str = "imap@mail.example.test";
+
+/// What was tried, and the code that the newest failure has.
+#[derive(Default)]
+struct Table {
+    rows: Vec<(String, String, String)>,
+    /// Failures that were kept when the last row was written.
+    seen: usize,
+}
+
+impl Table {
+    /// The newest failure must have this code, a finding and a remedy.
+    fn expect(&mut self, site: &Site, what: &str, code: &str) -> Result<()> {
+        let all = site.auth.failures(None, usize::MAX);
+        ensure!(all.len() > self.seen, "{what}: nothing new is kept");
+        self.seen = all.len();
+        let newest = all.into_iter().next();
+        let newest = newest.with_context(|| format!("{what}: no failure is kept"))?;
+        ensure!(newest.codes == [code], "{what}: {:?} {newest:?}", newest.codes);
+        ensure!(!newest.findings.is_empty() && !newest.remedies.is_empty(), "{what}: {newest:?}");
+        self.rows.push((what.to_owned(), code.to_owned(), newest.remedies.join(" ")));
+        Ok(())
+    }
+
+    fn print(&self) {
+        println!("| tried | code | remedy |\n| --- | --- | --- |");
+        for (what, code, remedy) in &self.rows {
+            println!("| {what} | {code} | {remedy} |");
+        }
+        let mut codes: Vec<_> = self.rows.iter().map(|(_, code, _)| code).collect();
+        codes.sort();
+        codes.dedup();
+        println!("{} causes", codes.len());
+        assert!(codes.len() >= 20, "{codes:?}");
+    }
+}
+
+/// A keytab of one entry (MIT's format, version 2).
+fn keytab(principal: &str, kvno: u8, etype: u16, key: &[u8]) -> Vec<u8> {
+    let (name, realm) = principal.split_once('@').unwrap();
+    let parts: Vec<_> = name.split('/').collect();
+    let counted = |text: &str| [&(text.len() as u16).to_be_bytes()[..], text.as_bytes()].concat();
+    let mut entry = (parts.len() as u16).to_be_bytes().to_vec();
+    entry.extend(counted(realm));
+    parts.iter().for_each(|part| entry.extend(counted(part)));
+    entry.extend([0, 0, 0, 1, 0, 0, 0, 0, kvno]);
+    entry.extend(etype.to_be_bytes());
+    entry.extend((key.len() as u16).to_be_bytes());
+    entry.extend(key);
+    [&[5, 2][..], &(entry.len() as u32).to_be_bytes(), &entry].concat()
+}
+
+async fn ticket(site: &Site, command: Command, service: &str, origin: Origin) -> Result<()> {
+    let client = Client::start(command, &["spnego", service])?;
+    let got = exchange(site, "GSS-SPNEGO", origin, client).await?;
+    ensure!(got.is_err(), "{service} was accepted");
+    Ok(())
+}
+
+async fn put(site: &Site, keytab: &[u8]) -> Result<()> {
+    site.auth.put_keytab(actor(), keytab).await.map(drop).map_err(anyhow::Error::msg)
+}
+
+fn at_another_time(lab: &AdLab, ccache: &str, offset: &str) -> Command {
+    let mut command = lab.exec("mail", "faketime");
+    command.args(["-f", offset, "/usr/bin/python3"]).env("KRB5CCNAME", ccache);
+    command.env("DONT_FAKE_MONOTONIC", "1");
+    command
+}
+
+async fn passwords(site: &mut Site, lab: &AdLab, table: &mut Table) -> Result<()> {
+    for name in ["alice", "disabled", "expired", "oldpass", "mustchange", "locked"] {
+        site.map(lab, name).await?;
+    }
+    for _ in 0..3 {
+        let _ = site.password("locked", "wrong").await;
+    }
+    for (what, name, password, code) in [
+        ("a wrong password", "alice", "wrong", "wrong-password"),
+        ("a name that nobody has", "nobody", "wrong", "unknown-user"),
+        ("a UPN suffix that is not mapped", "alice@elsewhere.test", "wrong", "unknown-user"),
+        ("a disabled account", "disabled", "@disabled", "disabled"),
+        ("an account past its end", "expired", "@expired", "expired"),
+        ("a password that is too old", "oldpass", "@oldpass", "password-expired"),
+        ("a password to be changed", "mustchange", "@mustchange", "password-expired"),
+        ("an account locked in the directory", "locked", "@locked", "locked-out"),
+    ] {
+        // behind @ stands whose password it is
+        let own = password.strip_prefix('@').map(|whose| lab.account(whose).password.clone());
+        let got = site.password(name, own.as_deref().unwrap_or(password)).await;
+        ensure!(got.is_err(), "{what} was accepted");
+        table.expect(site, what, code)?;
+    }
+    let clear = Origin::new(Service::Imap, IpAddr::from([10, 77, 0, 1]));
+    ensure!(site.auth.password("alice", "Alice-Pass-2026", &clear).await.is_err());
+    table.expect(site, "a password without TLS", "not-offered")?;
+    ensure!(site.auth.start("NTLM", origin(Service::Imap)).is_err());
+    table.expect(site, "NTLM while it is off", "ntlm-only")?;
+    let mut plain = site.auth.start("PLAIN", origin(Service::Imap))?;
+    plain.step(b"bob\0alice\0Alice-Pass-2026").await;
+    table.expect(site, "acting as somebody else", "not-authorized")?;
+    let mut plain = site.auth.start("PLAIN", origin(Service::Imap))?;
+    plain.step(b"no zero").await;
+    table.expect(site, "bytes that are no message", "malformed")?;
+    Ok(())
+}
+
+async fn keytabs(site: &Site, lab: &AdLab, table: &mut Table, ccache: &str) -> Result<()> {
+    let principal = format!("imap/mail.example.test@{}", lab.realm);
+    for (what, keytab, code) in [
+        ("a keytab from before a new key", std::fs::read(&lab.old_keytab)?, "old-keytab"),
+        ("a keytab without the service", std::fs::read(&lab.other_keytab)?, "name-not-in-keytab"),
+        (
+            "a keytab of another realm",
+            keytab("imap/mail.example.test@ELSEWHERE.TEST", 2, 18, &[7; 32]),
+            "other-realm",
+        ),
+        (
+            "a keytab with the realm in small letters",
+            keytab("imap/mail.example.test@ad.example.test", 2, 18, &[7; 32]),
+            "realm-letters",
+        ),
+        ("a keytab with a newer key only", keytab(&principal, 9, 18, &[7; 32]), "old-ticket"),
+        (
+            "a keytab without the encryption type",
+            keytab(&principal, 2, 17, &[7; 16]),
+            "encryption-type",
+        ),
+    ] {
+        put(site, &keytab).await?;
+        ticket(site, python(lab, ccache), OURS, origin(Service::Imap)).await.context(what)?;
+        table.expect(site, what, code)?;
+    }
+    put(site, &std::fs::read(&lab.keytab)?).await
+}
+
+async fn tickets(site: &Site, lab: &AdLab, table: &mut Table, ccache: &str) -> Result<()> {
+    let stranger = lab.kinit("dave").await?;
+    let imap = || origin(Service::Imap);
+    ticket(site, python(lab, ccache), "HTTP@mail.example.test", imap()).await?;
+    table.expect(site, "a ticket for another service", "other-service")?;
+    ticket(site, python(lab, ccache), "imap@other.example.test", imap()).await?;
+    table.expect(site, "a ticket for another host", "other-host")?;
+    ticket(site, python(lab, &stranger), OURS, imap()).await?;
+    table.expect(site, "a user of the realm who is not mapped", "not-mapped")?;
+
+    let mut client = Client::start(python(lab, ccache), &["spnego", OURS])?;
+    let token = client.hear().await?;
+    let mut first = site.auth.start("GSS-SPNEGO", imap())?;
+    let step = first.step(&token).await;
+    ensure!(matches!(step, Step::Done { .. }), "{step:?}");
+    site.auth.start("GSS-SPNEGO", imap())?.step(&token).await;
+    table.expect(site, "an authenticator that was used", "replay")?;
+
+    let mut bound = imap();
+    bound.channel_binding = Some(vec![0xaa]);
+    let client = Client::start(python(lab, ccache), &["spnego", OURS, "--bindings", "bb"])?;
+    ensure!(exchange(site, "GSS-SPNEGO", bound, client).await?.is_err());
+    table.expect(site, "a TLS connection that ends elsewhere", "channel-binding")?;
+
+    ticket(site, at_another_time(lab, ccache, "+10m"), OURS, imap()).await?;
+    table.expect(site, "a client whose clock is 10 minutes ahead", "clock-skew")
+}
+
+/// The names of the service move to another account, which has a key of the same version, and later only one of RC4.
+async fn names_elsewhere(site: &Site, lab: &AdLab, table: &mut Table) -> Result<()> {
+    let modify = |name: &str, attributes| AdminOp::Modify { name: name.into(), attributes };
+    let (ours, other) = ("posthouse-mail", "other-service");
+    let password = "Other-Pass-2026".to_owned();
+    lab.admin(&[
+        modify(ours, json!({ "servicePrincipalName": null })),
+        modify(other, json!({ "servicePrincipalName": "imap/mail.example.test" })),
+        AdminOp::SetPassword { name: other.into(), password },
+    ])
+    .await?;
+    let ccache = lab.kinit("alice").await?;
+    ticket(site, python(lab, &ccache), OURS, origin(Service::Imap)).await?;
+    table.expect(site, "the service's name is on another account", "key-does-not-fit")?;
+    lab.admin(&[modify(other, json!({ "msDS-SupportedEncryptionTypes": "4" }))]).await?;
+    let ccache = lab.kinit("alice").await?;
+    ticket(site, python(lab, &ccache), OURS, origin(Service::Imap)).await?;
+    table.expect(site, "an account that has RC4 only", "weak-encryption")?;
+
+    // No account has the name: the client gets no ticket, and falls back on what it has.
+    lab.admin(&[modify(other, json!({ "servicePrincipalName": null }))]).await?;
+    let mut kvno = lab.exec("mail", "kvno");
+    let asked = kvno.arg("imap/mail.example.test").env("KRB5CCNAME", lab.kinit("alice").await?);
+    ensure!(!asked.output().await?.status.success(), "there is a ticket");
+    let mut without = Spnego(Ntlm::new("EXAMPLE", "alice", "Alice-Pass-2026", None));
+    let token = without.first()?.context("no token")?;
+    let step = site.auth.start("GSS-SPNEGO", origin(Service::Imap))?.step(&token).await;
+    ensure!(matches!(step, Step::Failed(_)), "{step:?}");
+    table.expect(site, "a service whose name no account has", "ntlm-only")
+}
+
+#[test]
+fn every_cause_is_told_by_its_code_with_what_to_do() {
+    lab::run(|lab| async move {
+        let mut site = site(&lab).await?;
+        let mut table = Table::default();
+        // what was proven before would do while the controllers are away
+        site.set(key::CACHED_PASSWORDS_HOURS, "0").await?;
+        passwords(&mut site, &lab, &mut table).await?;
+        let ccache = lab.kinit("alice").await?;
+        tickets(&site, &lab, &mut table, &ccache).await?;
+        keytabs(&site, &lab, &mut table, &ccache).await?;
+
+        site.put_source(|source| source.controllers = vec!["127.0.0.1:1".into()]).await?;
+        ensure!(site.password("alice", "Alice-Pass-2026").await.is_err());
+        table.expect(&site, "no controller that answers", "directory-down")?;
+        site.put_source(|source| {
+            source.controllers.clear();
+            source.directory_domain = "no.such.test".into();
+        })
+        .await?;
+        ensure!(site.password("alice", "Alice-Pass-2026").await.is_err());
+        table.expect(&site, "DNS that knows no controller", "directory-down")?;
+        site.set(key::LOCKOUT_ACCOUNT, "3").await?;
+        site.put_source(|source| {
+            source.controllers.push(lab.dc_host.clone());
+            source.directory_domain.clone_from(&lab.dns_domain);
+        })
+        .await?;
+        for number in 0..4 {
+            let _ = site.password("alice", &format!("wrong-{number}")).await;
+        }
+        ensure!(site.password("alice", "Alice-Pass-2026").await.is_err());
+        table.expect(&site, "an account locked here", "locked-out")?;
+        names_elsewhere(&site, &lab, &mut table).await?;
+        table.print();
+        Ok(())
+    });
+}

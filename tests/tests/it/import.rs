@@ -1,0 +1,304 @@
+//! Users from a table, templates, the mapping of a source, and whatever else is changed by the command line of a running node.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Result, ensure};
+use posthouse_tests::{
+    fake_ldap::{FakeEntry, FakeLdap},
+    node::TestNode,
+    sasl::Authority,
+};
+use serde_json::{Value, json};
+
+fn row<'a>(rows: &'a Value, name: &str) -> &'a Value {
+    let all = rows.as_array().unwrap().iter();
+    all.clone().find(|row| row["name"] == name).unwrap_or(&Value::Null)
+}
+
+#[test]
+fn a_table_makes_users_once_and_says_what_is_wrong_with_a_line() -> Result<()> {
+    let node = TestNode::start()?;
+    let file = |name: &str, bytes: &[u8]| {
+        let path = node.scratch().join(name);
+        std::fs::write(&path, bytes).unwrap();
+        path.to_str().unwrap().to_owned()
+    };
+    node.json(["group", "add", "sales", "--address", "sales"])?;
+    let template = file(
+        "template.json",
+        br#"{ "name": "sales", "description": "Sales", "quota_bytes": 5000000, "groups": ["sales"],
+              "addresses": ["{given}.{surname}"] }"#,
+    );
+    node.json(["template", "put", &template])?;
+    let bad = file("bad.json", br#"{ "name": "x", "addresses": ["{nothing}"] }"#);
+    let refused = node.command(["template", "put", &bad])?;
+    ensure!(String::from_utf8_lossy(&refused.stderr).contains("is no pattern"), "{refused:?}");
+
+    let table = file(
+        "staff.csv",
+        b"Name;GivenName;Surname;Groups;Password;Shoe\n\
+          zoe;Zo\xeb;Berg;sales;a good Passphrase 26;37\n\
+          ben;Ben;Clark;;;\n\
+          ben;Ben;Again;;;\n\
+          carla;Carla;Diaz;nowhere;;\n\
+          m\xfcller;M;M;;;\n\
+          short;S;S;;abc;\n",
+    );
+    let dry =
+        node.command(["user", "import", &table, "--template", "sales", "--dry-run", "--json"])?;
+    let rows: Value = serde_json::from_slice(&dry.stdout)?;
+    for (name, state, says) in [
+        ("zoe", "new", ""),
+        ("ben", "new", ""),
+        ("carla", "bad", "there is no local group nowhere"),
+        ("m\u{fc}ller", "bad", "other characters"),
+        ("short", "bad", "password"),
+    ] {
+        let found = row(&rows, name);
+        ensure!(found["state"] == state, "{name}: {found}");
+        ensure!(found["problem"].as_str().unwrap().contains(says), "{name}: {found}");
+    }
+    ensure!(rows[2]["problem"].as_str().unwrap().contains("twice"), "{rows}");
+    ensure!(String::from_utf8_lossy(&dry.stderr).contains("Shoe"), "{dry:?}");
+    ensure!(node.command(["user", "show", "zoe"])?.status.code() != Some(0), "made by a dry run");
+
+    for (again, state) in [(false, "made"), (true, "exists")] {
+        let done = node.command(["user", "import", &table, "--template", "sales", "--json"])?;
+        ensure!(!done.status.success(), "some lines are bad");
+        let rows: Value = serde_json::from_slice(&done.stdout)?;
+        ensure!(
+            row(&rows, "zoe")["state"] == state && row(&rows, "ben")["state"] == state,
+            "{again}: {rows}"
+        );
+    }
+    let zoe = node.json(["user", "show", "zoe"])?;
+    assert_eq!(zoe["display_name"], "Zo\u{eb} Berg");
+    assert_eq!((&zoe["quota_bytes"], &zoe["description"]), (&json!(5_000_000), &json!("Sales")));
+    assert_eq!(zoe["has_password"], true);
+    assert_eq!(zoe["addresses"], json!([]), "a letter that addresses do not have");
+    assert_eq!(node.json(["user", "show", "ben"])?["addresses"], json!(["ben.clark"]));
+    let members = node.json(["group", "show", "sales"])?["members"].as_array().unwrap().len();
+    assert_eq!(members, 2);
+
+    // Passwords for those who have none go into a file, which is never overwritten.
+    let more = file("more.csv", b"Name;Password\nemil;\nfritz;a good Passphrase 26\n");
+    let passwords = node.scratch().join("passwords.csv").display().to_string();
+    let rows = node.json(["user", "import", &more, "--passwords", &passwords])?;
+    ensure!(!rows.to_string().contains("password"), "{rows}");
+    let kept = std::fs::read_to_string(&passwords)?;
+    ensure!(kept.starts_with("emil;") && kept.lines().count() == 1, "{kept}");
+    assert_eq!(node.json(["user", "show", "emil"])?["has_password"], true);
+    ensure!(!node.command(["user", "import", &more, "--passwords", &passwords])?.status.success());
+
+    // What is given goes before the template.
+    node.json(["user", "add", "dora", "--template", "sales", "--generate-password"])?;
+    assert_eq!(node.json(["user", "show", "dora"])?["quota_bytes"], 5_000_000);
+    node.json(["template", "remove", "sales"])?;
+    assert_eq!(node.json(["user", "show", "dora"])?["quota_bytes"], 5_000_000);
+    Ok(())
+}
+
+#[test]
+fn the_users_of_a_directory_become_local_ones_and_a_room_gets_its_managers() -> Result<()> {
+    let runtime = tokio::runtime::Runtime::new()?;
+    let mut dora = FakeEntry::user(1, "dora", &["dora@example.test", "d.berg@example.test"]);
+    dora.set("title", &["Head; of \"sales\""]);
+    let emil = FakeEntry::user(2, "emil", &["emil@elsewhere.test"]);
+    let mut room = FakeEntry::group(3, "room12", "room12@example.test", &[]);
+    room.set("objectClass", &["room"]);
+    let fake = runtime.block_on(FakeLdap::start(vec![dora, emil, room]))?;
+    let node = TestNode::start()?;
+    let file = |name: &str, text: &str| {
+        let path = node.scratch().join(name);
+        std::fs::write(&path, text).unwrap();
+        path.to_str().unwrap().to_owned()
+    };
+    let old = file("old.toml", &fake.source("old"));
+    node.json(["group", "add", "staff"])?;
+    let template = file("template.json", r#"{ "name": "staff", "groups": ["staff"] }"#);
+    node.json(["template", "put", &template])?;
+    let import = ["user", "import", "--directory", &old, "--template", "staff"];
+    let dry: Vec<_> = import.iter().copied().chain(["--dry-run"]).collect();
+    let rows = node.json(dry)?;
+    ensure!(row(&rows, "dora")["state"] == "new" && row(&rows, "emil")["state"] == "new", "{rows}");
+    ensure!(node.command(["user", "show", "dora"])?.status.code() != Some(0), "a dry run");
+    for state in ["made", "exists"] {
+        let rows = node.json(import)?;
+        ensure!(row(&rows, "dora")["state"] == state, "{rows}");
+    }
+    let dora = node.json(["user", "show", "dora"])?;
+    assert_eq!((&dora["mapped"], &dora["has_password"]), (&json!(false), &json!(false)));
+    assert_eq!(dora["person"]["title"], "Head; of \"sales\"");
+    ensure!(dora["addresses"].to_string().contains("d.berg"), "{dora}");
+    let members = node.json(["group", "show", "staff"])?["members"].as_array().unwrap().len();
+    assert_eq!(members, 2);
+
+    // Rooms come from a source; who looks after them is decided here.
+    node.json(["source", "add", &old])?;
+    let filters = r#"{ "filters": { "resources": "(objectClass=room)", "users": "" } }"#;
+    node.json(["source", "mapping", "old", "--set", &file("mapping.json", filters)])?;
+    node.json(["source", "sync", "old"])?;
+    let managers = |room: Value| {
+        let names = room["manager_names"].as_array().unwrap().iter();
+        names.map(|name| name.as_str().unwrap().to_owned()).collect::<BTreeSet<_>>()
+    };
+    let want = BTreeSet::from(["dora", "staff"].map(str::to_owned));
+    assert_eq!(managers(node.json(["resource", "managers", "room12", "dora", "staff"])?), want);
+    node.json(["source", "sync", "old"])?;
+    assert_eq!(managers(node.json(["resource", "show", "room12"])?), want);
+    // others are made here
+    let made = node.json([
+        "resource",
+        "add",
+        "Room 13",
+        "staff",
+        "--address",
+        "room13",
+        "--capacity",
+        "6",
+    ])?;
+    assert_eq!(managers(made), BTreeSet::from(["staff".to_owned()]));
+    node.json(["resource", "edit", "room 13", "capacity=8", "place=2nd floor"])?;
+    let room = node.json(["resource", "show", "room13@example.test"])?;
+    assert_eq!((&room["capacity"], &room["place"]), (&json!(8), &json!("2nd floor")));
+    node.json(["resource", "remove", "room 13"])?;
+    assert_eq!(node.json(["resource", "list"])?["total"], 1);
+    Ok(())
+}
+
+#[test]
+fn a_mapping_is_tried_set_and_refused_by_command() -> Result<()> {
+    let runtime = tokio::runtime::Runtime::new()?;
+    let people = (1..=4).map(|n| {
+        let mut entry = FakeEntry::user(n, &format!("u{n}"), &[]);
+        entry.set("employeeType", &[&format!("Job {n}")]);
+        entry
+    });
+    let mut people: Vec<_> = people.collect();
+    let members = [people[1].dn.clone(), people[2].dn.clone()];
+    people.push(FakeEntry::group(50, "team", "", &members));
+    let fake = runtime.block_on(FakeLdap::start(people))?;
+    let node = TestNode::start()?;
+    let path = node.scratch().join("source.toml");
+    std::fs::write(&path, fake.source("fake"))?;
+    let source = path.to_str().unwrap().to_owned();
+    let preview = node.json(["source", "add", &source, "--dry-run"])?;
+    assert_eq!((&preview["users"], &preview["groups"]), (&json!(4), &json!(1)));
+    node.json(["source", "add", &source])?;
+
+    let file = |text: &str| {
+        let path = node.scratch().join("mapping.json");
+        std::fs::write(&path, text).unwrap();
+        path.to_str().unwrap().to_owned()
+    };
+    for (text, says) in [
+        (r#"{ "attributes": { "titel": ["employeeType"] } }"#, "there is no field"),
+        (r#"{ "filters": { "users": "(uid=" } }"#, "is not an LDAP filter"),
+        (r#"{ "attributes": { "key": [] } }"#, "needs an attribute"),
+    ] {
+        let refused = node.command(["source", "mapping", "fake", "--set", &file(text)])?;
+        let error = String::from_utf8_lossy(&refused.stderr);
+        ensure!(!refused.status.success() && error.contains(says), "{text}: {error}");
+    }
+    let mapping = file(r#"{ "attributes": { "title": ["employeeType"] } }"#);
+    let title = |shown: &Value| {
+        let fields = shown["fields"].as_array().unwrap().iter();
+        fields.clone().find(|field| field["field"] == "title").unwrap()["values"].clone()
+    };
+    let tried = node.json(["source", "preview", "fake", "--entry", "u1", "--mapping", &mapping])?;
+    assert_eq!(title(&tried), json!(["Job 1"]));
+    assert_eq!(title(&node.json(["source", "preview", "fake", "--entry", "u1"])?), json!([]));
+    node.json(["source", "mapping", "fake", "--set", &mapping])?;
+    node.json(["source", "sync", "fake"])?;
+    assert_eq!(node.json(["user", "show", "u1"])?["person"]["title"], "Job 1");
+
+    node.json(["source", "choose", "fake", "team", "u1"])?;
+    let chosen = node.json(["source", "mapping", "fake"])?;
+    assert_eq!(chosen["mapping"]["mode"], "chosen");
+    assert_eq!(chosen["mapping"]["chosen"].as_array().unwrap().len(), 2);
+    node.json(["source", "sync", "fake"])?;
+    for (name, enabled) in [("u1", true), ("u2", true), ("u3", true), ("u4", false)] {
+        assert_eq!(node.json(["user", "show", name])?["enabled"], enabled, "{name}");
+    }
+    Ok(())
+}
+
+#[test]
+fn several_users_are_changed_by_one_command_that_names_who_was_not() -> Result<()> {
+    let node = TestNode::start()?;
+    node.json(["user", "edit", "anna", "bob", "person.department=Night", "quota_items=77"])?;
+    for name in ["anna", "bob"] {
+        let user = node.json(["user", "show", name])?;
+        let found = (&user["person"]["department"], &user["quota_items"]);
+        assert_eq!(found, (&json!("Night"), &json!(77)), "{name}");
+    }
+    let output = node.command(["user", "set", "anna", "nobody", "bob", "description=x"])?;
+    let (said, errors) = (String::from_utf8(output.stdout)?, String::from_utf8(output.stderr)?);
+    ensure!(said.contains("bob was changed") && said.contains("nobody: NOT DONE"), "{said}");
+    ensure!(errors.contains("not done for 1 of 3: nobody") && !output.status.success(), "{errors}");
+    let output = node.command(["user", "disable", "anna", "bob"])?;
+    ensure!(output.status.success(), "{output:?}");
+    assert_eq!(node.json(["user", "show", "bob"])?["enabled"], false);
+    Ok(())
+}
+
+/// What the pages can do with contacts, groups, aliases, domains, rules and sources, by command.
+#[test]
+fn fields_of_everything_are_changed_by_command_and_unknown_ones_refused() -> Result<()> {
+    let node = TestNode::start()?;
+    node.json(["contact", "add", "printers", "service@printers.example"])?;
+    node.json(["auth", "access", "add", "office", "--service", "pop3", "--network", "10.0.0.0/8"])?;
+    for (thing, name, field, value) in [
+        (&["contact"][..], "printers", "display_name", json!("Printer service")),
+        (&["group"], "team", "rights", json!("read_only")),
+        (&["alias"], "info*", "targets", json!(["chen"])),
+        (&["domain"], "example.test", "description", json!("Here")),
+        (&["auth", "access"], "office", "disabled", json!(true)),
+    ] {
+        let change = format!("{field}={}", value.as_str().map_or(value.to_string(), str::to_owned));
+        let command = |field: &str| [thing, &["set", name, field]].concat().join("\n");
+        node.json(command(&change).split('\n'))?;
+        let list = node.json([thing, &["list"]].concat())?;
+        let rows = list.get("items").unwrap_or(&list).as_array().unwrap();
+        let row = rows.iter().find(|row| row["name"] == name).unwrap();
+        ensure!(row[field] == value, "{thing:?}: {row}");
+        let refused = node.command(command("no_such_field=1").split('\n'))?;
+        let said = String::from_utf8_lossy(&refused.stderr).into_owned();
+        ensure!(!refused.status.success() && said.contains("no_such_field"), "{thing:?}: {said}");
+    }
+    node.json(["contact", "remove", "printers"])?;
+    ensure!(!node.command(["contact", "show", "printers"])?.status.success());
+    Ok(())
+}
+
+#[test]
+fn service_accounts_and_authorities_are_limited_and_listed_by_command() -> Result<()> {
+    let node = TestNode::start()?;
+    let grant = ["auth", "proxy", "grant", "bob", "--from", "10.0.0.0/8", "--service", "imap"];
+    let whom = ["--as", "chen", "--as", "team", "--domain", "example.test"];
+    node.json([&grant[..], &whom].concat())?;
+    let list = node.json(["auth", "proxy", "list"])?;
+    let found = ["name", "networks", "services", "account_names", "domain_names"]
+        .map(|field| list[0][field].clone());
+    let want = [
+        json!("bob"),
+        json!("10.0.0.0/8"),
+        json!(["imap"]),
+        json!(["chen", "team"]),
+        json!(["example.test"]),
+    ];
+    ensure!(found == want, "{list}");
+    ensure!(!node.command([&grant[..4], &["--service", "http"]].concat())?.status.success());
+
+    let file = node.scratch().join("authority.pem");
+    std::fs::write(&file, Authority::new()?.pem)?;
+    let authorities = || node.json(["auth", "certificate", "authorities"]);
+    node.json(["auth", "certificate", "trust", file.to_str().unwrap()])?;
+    let trusted = authorities()?;
+    let fingerprint = trusted[0]["fingerprint"].as_str().unwrap();
+    node.json(["auth", "certificate", "distrust", fingerprint])?;
+    ensure!(authorities()? == json!([]));
+    let lines = node.json(["audit", "AUTH.CERTIFICATES"])?;
+    ensure!(lines.as_array().unwrap().len() == 2, "{lines}");
+    Ok(())
+}

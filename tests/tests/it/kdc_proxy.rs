@@ -1,0 +1,129 @@
+//! The KDC proxy: a computer that reaches no controller gets tickets and changes its password over HTTPS, with MIT Kerberos as client.
+
+use std::{fs, process::Stdio, time::Duration};
+
+use anyhow::{Context, Result, ensure};
+use posthouse_tests::{
+    lab::{self, AdLab},
+    node::{NodeOptions, TestNode},
+};
+use tokio::{io::AsyncWriteExt, process::Command};
+
+const PATIENCE: Duration = Duration::from_secs(30);
+
+fn node(lab: &AdLab) -> Result<TestNode> {
+    let reader = lab.account("posthouse-read");
+    let more_answers = format!(
+        "[directory]\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\nbind_password = '{}'\n\
+         keytab_file = '{}'\n",
+        lab.dns_domain,
+        lab.dc_host,
+        lab.ca.display(),
+        reader.upn,
+        reader.password,
+        lab.keytab.display()
+    );
+    TestNode::with(NodeOptions { more_answers, listen: Some("standard"), ..NodeOptions::default() })
+}
+
+/// A computer whose only way to a controller is the proxy.
+struct Outside {
+    config: String,
+    ccache: String,
+    realm: String,
+}
+
+impl Outside {
+    fn new(lab: &AdLab, node: &TestNode) -> Result<Self> {
+        let config = node.scratch().join("outside.conf");
+        let realm = lab.dns_domain.to_uppercase();
+        let text = format!(
+            "[libdefaults]\ndefault_realm = {realm}\ndns_lookup_kdc = false\ndns_lookup_realm = false\nrdns = false\n\
+             [realms]\n{realm} = {{\nkdc = https://mail.example.test/KdcProxy\nkpasswd_server = https://mail.example.test/KdcProxy\n\
+             http_anchors = FILE:{}\n}}\n[domain_realm]\nmail.example.test = {realm}\n",
+            node.ca().display()
+        );
+        fs::write(&config, text)?;
+        let ccache = format!("FILE:{}", node.scratch().join("outside.ccache").display());
+        Ok(Self { config: config.display().to_string(), ccache, realm })
+    }
+
+    async fn run(&self, program: &str, words: &[&str], input: &str) -> Result<(bool, String)> {
+        let mut command = Command::new(program);
+        command.args(words).env("KRB5_CONFIG", &self.config).env("KRB5CCNAME", &self.ccache);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = command.kill_on_drop(true).spawn()?;
+        child.stdin.take().context("no stdin")?.write_all(input.as_bytes()).await?;
+        let output = tokio::time::timeout(PATIENCE, child.wait_with_output()).await??;
+        let text = [output.stdout, output.stderr].concat();
+        Ok((output.status.success(), String::from_utf8_lossy(&text).into_owned()))
+    }
+
+    async fn kinit(&self, user: &str, password: &str) -> Result<(bool, String)> {
+        self.run("kinit", &[&format!("{user}@{}", self.realm)], &format!("{password}\n")).await
+    }
+}
+
+/// What HTTP answers to bytes that a client sent.
+async fn posted(node: &TestNode, file: &str, bytes: &[u8]) -> Result<String> {
+    let path = node.scratch().join(file);
+    fs::write(&path, bytes)?;
+    let mut curl = Command::new("curl");
+    curl.args(["-s", "-o", "/dev/null", "-w", "%{http_code}", "--cacert"]).arg(node.ca());
+    curl.args(["-H", "Content-Type: application/kerberos", "--data-binary"]);
+    curl.arg(format!("@{}", path.display())).arg("https://mail.example.test/KdcProxy");
+    Ok(String::from_utf8_lossy(&curl.output().await?.stdout).into_owned())
+}
+
+fn wrapped(message: &[u8], realm: &str) -> Vec<u8> {
+    let request = posthouse_auth::KdcRequest {
+        message: [&(message.len() as u32).to_be_bytes()[..], message].concat(),
+        realm: Some(realm.to_owned()),
+        service: posthouse_auth::KdcService::Kerberos,
+    };
+    request.encode()
+}
+
+#[test]
+fn a_computer_outside_gets_tickets_through_the_proxy_and_nothing_else_passes() {
+    lab::run(|lab| async move {
+        let node = node(&lab)?;
+        let outside = Outside::new(&lab, &node)?;
+        let alice = lab.account("alice");
+
+        let (good, text) = outside.kinit("alice", &alice.password).await?;
+        ensure!(!good, "the proxy is off and answers: {text}");
+        let as_req = wrapped(b"\x6a\x03\x02\x01\x05", &outside.realm);
+        ensure!(posted(&node, "off", &as_req).await? == "404", "an unused proxy shows itself");
+
+        node.json(["setting", "set", "http.kdc_proxy", "true"])?;
+        let (good, text) = outside.kinit("alice", &alice.password).await?;
+        ensure!(good, "{text}\n{}", node.log());
+        let (good, text) = outside.run("kvno", &["imap/mail.example.test"], "").await?;
+        ensure!(good, "{text}\n{}", node.log());
+        let (good, text) = outside.kinit("alice", "wrong").await?;
+        ensure!(!good && text.contains("ncorrect"), "{text}");
+
+        // the change of a password goes to another port of the controller
+        let (old, new) = (&lab.account("bob").password, "Changed-Outside-2026");
+        let words = format!("{old}\n{new}\n{new}\n");
+        let name = format!("bob@{}", outside.realm);
+        let (good, text) = outside.run("kpasswd", &[&name], &words).await?;
+        ensure!(good && text.contains("assword changed"), "{text}\n{}", node.log());
+        let (good, text) = outside.kinit("bob", new).await?;
+        ensure!(good, "{text}");
+
+        for (what, bytes, answer) in [
+            ("not wrapped", b"\x6a\x03\x02\x01\x05".to_vec(), "400"),
+            ("an AP-REQ", wrapped(b"\x6e\x03\x02\x01\x05", &outside.realm), "400"),
+            ("another realm", wrapped(b"\x6a\x03\x02\x01\x05", "ELSEWHERE.TEST"), "403"),
+            ("something long", vec![0x30; 200_000], "413"),
+        ] {
+            let status = posted(&node, "bytes", &bytes).await?;
+            ensure!(status == answer, "{what}: {status}");
+        }
+        let (good, text) = outside.kinit("alice", &alice.password).await?;
+        ensure!(good, "it does not go on: {text}");
+        Ok(())
+    });
+}

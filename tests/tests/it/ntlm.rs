@@ -1,0 +1,492 @@
+//! NTLM with a real domain controller, nodes that joined its domain by one form, and clients as they are in use: who gets in, who
+//! does not, and what the administrator is told (attacks A24 and A25).
+
+use std::{
+    net::IpAddr,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, Result, ensure};
+use posthouse_tests::{
+    cluster::{ClusterOptions, TestCluster},
+    lab::{self, AdLab, AdminOp},
+    node::{NodeOptions, PASSWORD, TestNode},
+    wire::{Imap, Lines},
+};
+use serde_json::json;
+use tokio::process::Command;
+
+const HOST: &str = "mail.example.test";
+const PATIENCE: Duration = Duration::from_secs(30);
+
+struct World {
+    node: TestNode,
+    lab: AdLab,
+    /// Python with pyspnego.
+    python: String,
+}
+
+/// The part of an answers file that makes a new cluster a member of the lab's domain.
+async fn joining(lab: &AdLab) -> Result<String> {
+    // the account that has the names of the mail service in other tests
+    let attributes = json!({ "servicePrincipalName": null });
+    lab.admin(&[AdminOp::Modify { name: "posthouse-mail".into(), attributes }]).await?;
+    Ok(format!(
+        "[directory]\ndomain = '{}'\nca_file = '{}'\n[directory.join]\nuser = 'Administrator'\npassword = '{}'\n",
+        lab.dns_domain,
+        lab.ca.display(),
+        lab.admin_password
+    ))
+}
+
+async fn python() -> Result<String> {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/need-python");
+    let output = Command::new(script).args(["pyspnego", "pyspnego==0.12.4"]).output().await?;
+    ensure!(output.status.success(), "{output:?}");
+    Ok(format!("{}/python", String::from_utf8(output.stdout)?.trim()))
+}
+
+/// What a client of the table does.
+#[derive(Clone, Copy, Debug)]
+struct Attempt<'a> {
+    service: &'a str,
+    port: &'a str,
+    user: &'a str,
+    password: &'a str,
+    more: &'a [&'a str],
+}
+
+impl World {
+    async fn start(lab: AdLab) -> Result<Self> {
+        let more_answers = joining(&lab).await?;
+        let options =
+            NodeOptions { more_answers, listen: Some("standard"), ..NodeOptions::default() };
+        let node = TestNode::with(options)?;
+        let python = python().await?;
+        Ok(Self { node, lab, python })
+    }
+
+    async fn set(&self, name: &str, value: &str) -> Result<()> {
+        self.node.json(["setting", "set", name, value]).map(|_| ())
+    }
+
+    /// Waits until everybody who is tried is mapped.
+    async fn ready(&self) -> Result<()> {
+        let mapped = || {
+            let users = self.node.json(["user", "list", "zo"]).ok()?;
+            users["items"].as_array()?.iter().any(|user| user["mapped"] == true).then_some(())
+        };
+        wait_for("the mapping", mapped).await.with_context(|| self.node.log())?;
+        let offered = || self.capabilities().ok()?.contains("AUTH=NTLM").then_some(());
+        wait_for("the offer of NTLM", offered).await.with_context(|| self.node.log())
+    }
+
+    fn capabilities(&self) -> Result<String> {
+        // By the address that clients come from, not by the loopback one.
+        let address = (self.lab.mail_ip.parse::<IpAddr>()?, self.node.port("imaps").port()).into();
+        let mut imap = Imap(Lines::tls(address, &self.node.ca())?);
+        imap.0.line()?;
+        Ok(imap.ok("CAPABILITY")?.join(" "))
+    }
+
+    fn ca(&self) -> String {
+        self.node.ca().display().to_string()
+    }
+
+    async fn client(&self, attempt: &Attempt<'_>) -> Result<String> {
+        let mut client = Command::new(&self.python);
+        client.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/clients/ntlm_client.py"));
+        client.arg(attempt.service).arg("--ca").arg(self.node.ca());
+        client.args(["--port", &self.node.port(attempt.port).port().to_string()]);
+        client.args(["--user", attempt.user, "--password", attempt.password]).args(attempt.more);
+        if let Some(level) = attempt.more.iter().find_map(|word| word.strip_prefix("LM=")) {
+            client.env("LM_COMPAT_LEVEL", level);
+        }
+        run(&mut client).await
+    }
+
+    /// The newest failure, as the administrator sees it.
+    fn explained(&self) -> Result<String> {
+        let output = self.node.command(["auth", "explain", "last", "--limit", "1"])?;
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+
+    async fn curl(&self, arguments: &[&str], user: &str) -> Result<String> {
+        let mut curl = Command::new("curl");
+        curl.args(["-sS", "--max-time", "20", "--cacert", &self.ca(), "-u", user]).args(arguments);
+        run(&mut curl).await
+    }
+}
+
+async fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> Result<T> {
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        if let Some(found) = look() {
+            return Ok(found);
+        }
+        ensure!(Instant::now() < deadline, "{what} does not happen");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+}
+
+async fn run(command: &mut Command) -> Result<String> {
+    let output = tokio::time::timeout(PATIENCE, command.kill_on_drop(true).output());
+    let output = output.await.with_context(|| format!("{command:?} does not end"))??;
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+    Ok(text(&output.stdout) + &text(&output.stderr))
+}
+
+/// (service, port) of all that take NTLM.
+const SERVICES: &[(&str, &str)] =
+    &[("imap", "imaps"), ("smtp", "submissions"), ("pop", "pop3s"), ("http", "https")];
+
+impl World {
+    /// Everybody who may gets in, by all protocols, raw and within SPNEGO, under all names that clients write.
+    async fn right_ones_get_in(&self) -> Result<()> {
+        let alice = &self.lab.account("alice").password;
+        for (service, port) in SERVICES {
+            for more in [&[][..], &["--spnego"]] {
+                let user = "EXAMPLE\\alice";
+                let attempt = Attempt { service, port, user, password: alice, more };
+                let printed = self.client(&attempt).await?;
+                ensure!(printed.trim() == "OK", "{attempt:?}: {printed}\n{}", self.explained()?);
+            }
+        }
+        let password = |name: &str| self.lab.account(name).password.clone();
+        for (user, password) in [
+            ("alice@ad.example.test", password("alice")),
+            ("ad.example.test\\alice", password("alice")),
+            ("heidi@corp.example.test", password("heidi")),
+            ("EXAMPLE\\zoë", password("zoë")),
+            ("EXAMPLE\\juergen", password("juergen")),
+        ] {
+            let (service, port) = SERVICES[0];
+            let attempt = Attempt { service, port, user, password: &password, more: &["--spnego"] };
+            let printed = self.client(&attempt).await?;
+            ensure!(printed.trim() == "OK", "{attempt:?}: {printed}\n{}", self.explained()?);
+        }
+        Ok(())
+    }
+
+    /// Nobody else does; the administrator learns why, and the client does not.
+    async fn wrong_ones_do_not(&self) -> Result<()> {
+        // A controller gives an account that wants a card a password that nobody knows. Set again, it would let it in.
+        let (name, password) =
+            ("smartcard".to_owned(), self.lab.account("smartcard").password.clone());
+        self.lab.admin(&[AdminOp::SetPassword { name, password }]).await?;
+        let mut public = std::collections::BTreeSet::new();
+        for (account, password, more, cause) in [
+            ("alice", "Wrong-Pass-2026", &[][..], "password is wrong"),
+            ("alice", "", &["--binding=wrong"], "TLS connection ends somewhere else"),
+            ("alice", "", &["--binding=wrong", "--spnego"], "TLS connection ends somewhere else"),
+            ("alice", "", &["--lmv2"], "password is wrong"),
+            ("alice", "", &["--binding=none"], "does not bind NTLM to its TLS connection"),
+            ("alice", "", &["--replay"], "does not fit together"),
+            ("alice", "", &["--replay", "--spnego"], "does not fit together"),
+            ("nobody", "Wrong-Pass-2026", &[], "No user has this name"),
+            ("disabled", "", &[], "disabled"),
+            ("expired", "", &[], "expired"),
+            ("oldpass", "", &[], "password has expired"),
+            ("mustchange", "", &[], "must be changed"),
+            ("locked", "", &[], "too many failed sign-ons"),
+            ("smartcard", "", &[], "smart card only"),
+        ] {
+            let password = match password {
+                "" => self.lab.account(account).password.as_str(),
+                given => given,
+            };
+            let user = format!("EXAMPLE\\{account}");
+            let (service, port) = SERVICES[0];
+            let attempt = Attempt { service, port, user: &user, password, more };
+            let printed = self.client(&attempt).await?;
+            ensure!(printed.starts_with("REFUSED"), "{attempt:?}: {printed}");
+            // who knows the right password may know that its time is over
+            match ["oldpass", "mustchange"].contains(&account) {
+                true => ensure!(printed.contains("[EXPIRED]"), "{attempt:?}: {printed}"),
+                false => _ = public.insert(printed),
+            }
+            let explained = self.explained()?;
+            ensure!(explained.contains(cause), "{attempt:?}: {explained}");
+        }
+        ensure!(public.len() == 1, "the client must not learn the cause: {public:?}");
+        Ok(())
+    }
+
+    /// A wrong answer is one failure at the controller, and the right one after it is taken.
+    async fn counts_once(&self) -> Result<()> {
+        let (name, attributes) = ("locked".to_owned(), json!({ "lockoutTime": "0" }));
+        self.lab.admin(&[AdminOp::Modify { name, attributes }]).await?;
+        let right = self.lab.account("locked").password.as_str();
+        let (service, port) = SERVICES[0];
+        for (password, answer, count) in [("Wrong-Pass-2026", "REFUSED", 1), (right, "OK", 0)] {
+            let user = "EXAMPLE\\locked";
+            let printed =
+                self.client(&Attempt { service, port, user, password, more: &[] }).await?;
+            ensure!(printed.starts_with(answer), "{printed}\n{}", self.explained()?);
+            let mut show = self.lab.exec("dc1", "samba-tool");
+            let shown =
+                run(show.args(["user", "show", "locked", "--attributes=badPwdCount"])).await?;
+            ensure!(shown.contains(&format!("badPwdCount: {count}")), "{answer}: {shown}");
+        }
+        Ok(())
+    }
+
+    /// What packaged clients send: curl speaks NTLMv2 without channel binding, swaks NTLMv1.
+    async fn clients_in_use(&self) -> Result<()> {
+        let alice = format!("EXAMPLE\\alice:{}", self.lab.account("alice").password);
+        let page = format!("https://{HOST}/api/v1/session/negotiate");
+        let web = ["--http1.1", "--ntlm", "-i", page.as_str()];
+        let printed = self.curl(&web, &alice).await?;
+        ensure!(!printed.to_lowercase().contains("set-cookie"), "unbound: {printed}");
+        self.set("auth.ntlm.require_channel_binding", "false").await?;
+        let printed = self.curl(&web, &alice).await?;
+        ensure!(printed.contains("set-cookie") && printed.contains("alice"), "{printed}");
+        let printed = self.curl(&web, "EXAMPLE\\alice:Wrong-Pass-2026").await?;
+        ensure!(!printed.to_lowercase().contains("set-cookie"), "{printed}");
+        let inbox = format!("imaps://{HOST}/INBOX");
+        let submission = format!("smtps://{HOST}/");
+        let printed = self.curl(&["--login-options", "AUTH=NTLM", &inbox], &alice).await?;
+        ensure!(printed.contains("* LIST"), "curl by IMAP: {printed}");
+        let mail = self.node.scratch().join("mail.eml");
+        std::fs::write(&mail, "From: alice@example.test\r\nSubject: by NTLM\r\n\r\nhello\r\n")?;
+        let mail = mail.display().to_string();
+        let from_to = ["--mail-from", "alice@example.test", "--mail-rcpt", "bob@example.test"];
+        let arguments =
+            [&["--login-options", "AUTH=NTLM", "-T", &mail, &submission], &from_to[..]].concat();
+        let printed = self.curl(&arguments, &alice).await?;
+        ensure!(!printed.contains("curl: ("), "submission: {printed}");
+
+        let mut swaks = Command::new("swaks");
+        swaks.args(["--server", HOST, "--port", "465", "--tls-on-connect", "--auth", "NTLM"]);
+        swaks.args([
+            "--auth-user",
+            "alice",
+            "--auth-extra",
+            "DOMAIN=EXAMPLE",
+            "--quit-after",
+            "AUTH",
+        ]);
+        swaks.args(["--auth-password", &self.lab.account("alice").password]);
+        let printed = run(&mut swaks).await?;
+        ensure!(printed.contains(" 535 "), "NTLMv1: {printed}");
+        ensure!(self.explained()?.contains("NTLMv1"), "{}", self.explained()?);
+        self.set("auth.ntlm.require_channel_binding", "true").await
+    }
+
+    /// A local user gets in once a hash of the password is kept, and only while that is wanted.
+    async fn local_users(&self) -> Result<()> {
+        let (service, port) = SERVICES[0];
+        let anna = Attempt { service, port, user: "anna", password: PASSWORD, more: &[] };
+        let printed = self.client(&anna).await?;
+        ensure!(printed.starts_with("REFUSED"), "without a hash: {printed}");
+        self.set("auth.ntlm.local_hashes", "true").await?;
+        let inbox = format!("imaps://{HOST}/INBOX");
+        let user = format!("anna:{PASSWORD}");
+        let printed = self.curl(&["--login-options", "AUTH=PLAIN", &inbox], &user).await?;
+        ensure!(!printed.contains("curl: ("), "{printed}");
+        let deadline = Instant::now() + PATIENCE;
+        while self.client(&anna).await?.trim() != "OK" {
+            ensure!(Instant::now() < deadline, "the hash is not kept: {}", self.explained()?);
+            // the failures meanwhile must not lock her out
+            self.node.command(["auth", "unlock", "anna"])?;
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        for more in [&["--spnego"][..], &["--spnego", "--binding=wrong"]] {
+            let printed = self.client(&Attempt { more, ..anna }).await?;
+            let bound = !more.contains(&"--binding=wrong");
+            ensure!(
+                printed.starts_with(if bound { "OK" } else { "REFUSED" }),
+                "{more:?}: {printed}"
+            );
+        }
+        self.set("auth.ntlm.local_hashes", "false").await?;
+        let printed = self.client(&anna).await?;
+        ensure!(printed.starts_with("REFUSED"), "with the setting off: {printed}");
+        Ok(())
+    }
+
+    /// Tickets go on within SPNEGO while NTLM is on.
+    async fn tickets_go_on(&self) -> Result<()> {
+        let ccache = self.lab.kinit("alice").await?;
+        let url = format!("https://{HOST}/api/v1/session/negotiate");
+        let mut curl = Command::new("curl");
+        curl.env("KRB5CCNAME", ccache).args(["-sS", "--cacert", &self.ca()]);
+        let printed = run(curl.args(["--negotiate", "-u", ":", "-i", &url])).await?;
+        ensure!(printed.to_lowercase().contains("set-cookie"), "{printed}");
+        ensure!(printed.contains("Negotiate"), "{printed}");
+        Ok(())
+    }
+
+    /// A controller that does not answer costs five seconds, one that is gone costs nothing, and both are temporary.
+    async fn without_a_controller(&self) -> Result<()> {
+        ensure!(self.check_up()?.contains(&self.lab.dc_host), "{}", self.check_up()?);
+        let password = &self.lab.account("alice").password;
+        let (service, port) = SERVICES[1];
+        let user = "EXAMPLE\\alice";
+        let attempt = Attempt { service, port, user, password, more: &[] };
+        self.lab.dc_cut(true).await?;
+        let begin = Instant::now();
+        let printed = self.client(&attempt).await?;
+        ensure!(printed.contains("454"), "{printed}");
+        ensure!(begin.elapsed() < Duration::from_secs(8), "{:?}", begin.elapsed());
+        self.lab.dc_cut(false).await?;
+        self.works_again(&attempt).await?;
+        self.lab.dc_stop().await?;
+        let begin = Instant::now();
+        let printed = self.client(&attempt).await?;
+        ensure!(printed.contains("454"), "{printed}");
+        println!("refused after {:?} without a controller", begin.elapsed());
+        ensure!(self.check_up()?.contains("TCP ports 135"), "{}", self.check_up()?);
+        self.lab.dc_start().await?;
+        self.works_again(&attempt).await
+    }
+
+    async fn works_again(&self, attempt: &Attempt<'_>) -> Result<()> {
+        let begin = Instant::now();
+        while self.client(attempt).await?.trim() != "OK" {
+            ensure!(begin.elapsed() < PATIENCE, "{}", self.explained()?);
+        }
+        println!("signed on {:?} after the controller came back", begin.elapsed());
+        Ok(())
+    }
+
+    /// What the check-up says about NTLM.
+    fn check_up(&self) -> Result<String> {
+        let output = self.node.command(["auth", "doctor", "--json"])?;
+        let findings: serde_json::Value = serde_json::from_slice(&output.stdout)?;
+        let mut findings = findings.as_array().context("no findings")?.iter();
+        let finding = findings.find(|finding| finding["check"] == "ntlm");
+        Ok(finding.context("nothing about NTLM")?.to_string())
+    }
+
+    /// The machine's password is changed again and again while somebody signs on.
+    async fn while_the_key_changes(&self) -> Result<()> {
+        let password = &self.lab.account("alice").password;
+        let (service, port) = SERVICES[0];
+        let user = "EXAMPLE\\alice";
+        let attempt = Attempt { service, port, user, password, more: &[] };
+        let changing = async {
+            for _ in 0..3 {
+                let mut rotate = Command::new(posthouse_tests::node::program());
+                rotate.args(["directory", "rotate-key", "--data"]).arg(self.node.data());
+                let printed = run(&mut rotate).await?;
+                ensure!(printed.contains("version"), "{printed}");
+            }
+            Ok(())
+        };
+        tokio::pin!(changing);
+        let mut count = 0;
+        loop {
+            tokio::select! {
+                changed = &mut changing => {
+                    changed?;
+                    break;
+                }
+                printed = self.client(&attempt) => {
+                    let printed = printed?;
+                    ensure!(printed.trim() == "OK", "{printed}\n{}", self.explained()?);
+                    count += 1;
+                }
+            }
+        }
+        println!("{count} sign-ons while the key was changed three times");
+        // a session that is begun with the new password
+        self.lab.dc_stop().await?;
+        self.lab.dc_start().await?;
+        self.works_again(&attempt).await
+    }
+}
+
+#[test]
+fn users_of_the_domain_and_local_ones_sign_on_by_ntlm_and_nobody_else_does() {
+    lab::run(|lab| async move {
+        let world = World::start(lab).await?;
+        ensure!(!world.capabilities()?.contains("NTLM"), "NTLM is off unless it is switched on");
+        world.set("auth.ntlm.networks", "10.77.0.0/24").await?;
+        world.ready().await?;
+        world.right_ones_get_in().await?;
+        world.wrong_ones_do_not().await?;
+        world.counts_once().await?;
+        world.clients_in_use().await?;
+        world.local_users().await?;
+        world.tickets_go_on().await?;
+        world.set("auth.ntlm.networks", "192.0.2.0/24").await?;
+        ensure!(!world.capabilities()?.contains("NTLM"), "this network is not in the list");
+        world.set("auth.ntlm.networks", "10.77.0.0/24").await?;
+        world.ready().await?;
+        world.while_the_key_changes().await?;
+        world.without_a_controller().await
+    });
+}
+
+/// A sign-on of Alice at a node of a cluster, for submission: that needs no mailbox.
+async fn signs_on_at(
+    cluster: &TestCluster,
+    number: usize,
+    python: &str,
+    password: &str,
+) -> Result<String> {
+    let (node, host) = (cluster.node(number), TestCluster::host(number));
+    let port = node.port("submissions").port().to_string();
+    let mut client = Command::new(python);
+    client.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/clients/ntlm_client.py"));
+    client.args(["smtp", "--user", "EXAMPLE\\alice", "--password", password]);
+    client.args(["--host", &host, "--port", &port]).arg("--ca").arg(node.ca());
+    run(&mut client).await
+}
+
+#[test]
+fn all_nodes_sign_users_on_by_ntlm_at_the_same_time_and_without_a_leader_too() {
+    lab::run(|lab| async move {
+        let more_answers = joining(&lab).await?;
+        let options = ClusterOptions { more_answers, ..ClusterOptions::nodes(3) };
+        let mut cluster = TestCluster::with(options)?;
+        let python = python().await?;
+        // this thread is inside the lab's host, whose files vanish with it
+        let mut hosts = std::fs::read_to_string("/etc/hosts")?;
+        ensure!(hosts.contains(&lab.dc_host), "not inside the lab");
+        for number in 1..=3 {
+            let address = cluster.node(number).port("imaps").ip();
+            hosts += &format!("{address} {}\n", TestCluster::host(number));
+        }
+        std::fs::write("/etc/hosts", hosts)?;
+        cluster.node(1).json(["setting", "set", "auth.ntlm.networks", "127.0.0.0/8"])?;
+        let password = &lab.account("alice").password;
+        for number in 1..=3 {
+            let begin = Instant::now();
+            while signs_on_at(&cluster, number, &python, password).await?.trim() != "OK" {
+                ensure!(begin.elapsed() < PATIENCE, "{}", cluster.node(number).log());
+                // who is not mapped yet is nobody
+                cluster.node(number).command(["auth", "unlock", "127.0.0.1"])?;
+            }
+        }
+        for _ in 0..5 {
+            let at = |number| signs_on_at(&cluster, number, &python, password);
+            let (a, b, c) = tokio::join!(at(1), at(2), at(3));
+            for printed in [a?, b?, c?] {
+                ensure!(printed.trim() == "OK", "{printed}");
+            }
+        }
+        let holders = |cluster: &TestCluster| -> Vec<usize> {
+            let holds = |number: &usize| {
+                cluster.node(*number).log().contains("secure channel to a domain controller")
+            };
+            (1..=3).filter(holds).collect()
+        };
+        let leader = cluster.leader(1, 0)?.context("no leader")?;
+        // on a busy machine the founder may have lost the lead: each who had it has opened a channel
+        let held = holders(&cluster);
+        ensure!(leader != 1 || held == [leader], "{held:?}, led by {leader}");
+        // Without the others there is no leader to ask.
+        let left = leader % 3 + 1;
+        for number in (1..=3).filter(|number| *number != left) {
+            cluster.kill(number)?;
+        }
+        let begin = Instant::now();
+        while signs_on_at(&cluster, left, &python, password).await?.trim() != "OK" {
+            ensure!(begin.elapsed() < PATIENCE, "{}", cluster.node(left).log());
+        }
+        println!("signed on {:?} after all other nodes died", begin.elapsed());
+        Ok(())
+    });
+}

@@ -1,0 +1,430 @@
+//! Mapping from Open Directory and from an ordinary LDAP directory, side by side: accounts come, change and go.
+//!
+//! Needs root: see `tests/lab/README.md`.
+
+use std::sync::Arc;
+
+use anyhow::{Context, Result, ensure};
+use posthouse_auth::{AuthOptions, Authenticator, Reason, Service, Unchanged};
+use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
+use posthouse_directory::{
+    Account, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, ResourceKind,
+    SourceId, SourceKind, SourceSpec, SourceTls, Space, State, StoreId, StoreInfo, Target,
+    fresh_id,
+};
+use posthouse_sources::{
+    Mode, PasswordChange, SourceError, SourceOptions, SourceStatus, Syncer, SyncerOptions, plan,
+    preview, preview_entry,
+};
+use posthouse_tests::{
+    od::{self, OdDirectory, OdLab},
+    site::origin,
+};
+
+/// A directory in this process, with both of the lab's as its sources: od.test is mapped from one, corp.test from the other.
+struct Office {
+    lab: OdLab,
+    directory: Directory,
+    syncer: Syncer,
+    od: SourceId,
+    corp: SourceId,
+    _node: Node,
+    _folder: tempfile::TempDir,
+}
+
+fn actor() -> Actor {
+    Actor::System("test".into())
+}
+
+fn domain(name: &str, primary: bool) -> Domain {
+    Domain {
+        id: DomainId(fresh_id()),
+        name: name.into(),
+        aliases: Vec::new(),
+        primary,
+        description: String::new(),
+    }
+}
+
+fn spec(lab: &OdLab, kind: SourceKind, from: &OdDirectory, domain: DomainId) -> SourceSpec {
+    SourceSpec {
+        id: SourceId(fresh_id()),
+        name: from.domain.clone(),
+        kind,
+        domain,
+        directory_domain: from.domain.clone(),
+        controllers: vec![lab.host.clone(), lab.host2.clone()],
+        tls: SourceTls::Ldaps,
+        ca: std::fs::read_to_string(&lab.ca).unwrap(),
+        bind_name: from.reader.clone(),
+        bind_secret: Vec::new(),
+        base: from.base.clone(),
+        user_filter: String::new(),
+        removal_threshold_percent: 10,
+        // Tests read when they want.
+        enabled: false,
+        watermark: None,
+        problem: String::new(),
+    }
+}
+
+impl Office {
+    async fn open(lab: OdLab) -> Result<Self> {
+        let folder = tempfile::tempdir()?;
+        let options = NodeOptions::alone(NodeId(1), folder.path().join("log"));
+        let node = Node::open(Environment::real(), options).await?;
+        let options = DirectoryOptions { folder: folder.path().join("directory"), bootstrap: true };
+        let directory = Directory::open(&node, options).await?;
+        directory.change(actor(), Change::SetLevel(4)).await?;
+        let (first, second) = (domain("od.test", true), domain("corp.test", false));
+        let od = spec(&lab, SourceKind::OpenDirectory, &lab.od, first.id);
+        let corp = spec(&lab, SourceKind::Ldap, &lab.corp, second.id);
+        let ids = (od.id, corp.id);
+        let store =
+            StoreInfo { id: StoreId(2), home: 1, replicas: vec![1], ..StoreInfo::default() };
+        let changes = vec![
+            Change::PutDomain(first),
+            Change::PutDomain(second),
+            Change::PutStore(store),
+            Change::PutSource(Box::new(od)),
+            Change::PutSource(Box::new(corp)),
+        ];
+        directory.change(actor(), Change::All(changes)).await?;
+        let password = lab.reader_password.clone();
+        let unseal: posthouse_sources::Unseal = Arc::new(move |_| Some(password.clone()));
+        let syncer = Syncer::start(directory.clone(), SyncerOptions { node: NodeId(1), unseal });
+        let (od, corp) = ids;
+        Ok(Self { lab, directory, syncer, od, corp, _node: node, _folder: folder })
+    }
+
+    async fn sync(&self, source: SourceId) -> Result<SourceStatus> {
+        self.syncer.sync_now(source).await.map_err(anyhow::Error::msg)
+    }
+
+    fn spec(&self, id: SourceId) -> SourceSpec {
+        self.directory.sources().into_iter().find(|s| s.id == id).unwrap().as_ref().clone()
+    }
+
+    async fn options(&self, source: SourceId, options: &SourceOptions) -> Result<()> {
+        let change = Change::PutDocument {
+            space: Space::SourceOptions,
+            key: source.0.as_bytes().to_vec(),
+            value: Some(options.to_document()),
+        };
+        Ok(self.directory.change(actor(), change).await?)
+    }
+
+    /// A user by a name to sign on with, such as `anna@od.example.test`.
+    fn user(&self, login: &str) -> Result<Arc<Account>> {
+        self.directory.login(login).with_context(|| format!("no user {login}"))
+    }
+
+    /// Logins of everybody who gets the mail for an address, in order.
+    fn recipients(&self, address: &str) -> Vec<String> {
+        let targets = self.directory.resolve(address).targets;
+        let mut names: Vec<_> = targets
+            .into_iter()
+            .map(|target| match target {
+                Target::Mailbox(id) => self.directory.account(id).unwrap().name.clone(),
+                Target::Remote(address) => address,
+            })
+            .collect();
+        names.sort();
+        names
+    }
+
+    /// Names of accounts of a source that are enabled, in order.
+    fn enabled(&self, source: SourceId) -> Vec<String> {
+        let accounts = posthouse_tests::accounts_of(&self.directory, source);
+        let enabled = accounts.iter().filter(|account| account.state == State::Enabled);
+        let mut names: Vec<_> = enabled.map(|account| account.name.clone()).collect();
+        names.sort();
+        names
+    }
+}
+
+fn ends(office: &Office, login: &str, cause: &str) -> Result<()> {
+    let state = office.user(login)?.state.clone();
+    ensure!(state == State::Disabled(cause.into()), "{login} is {state:?}");
+    Ok(())
+}
+
+#[test]
+fn everybody_of_both_directories_is_mapped() {
+    od::run(|lab| async move {
+        let office = Office::open(lab).await?;
+        for source in [office.od, office.corp] {
+            let status = office.sync(source).await?;
+            ensure!(status.full && status.problem.is_empty(), "{status:?}");
+            let again = office.sync(source).await?;
+            ensure!(!again.full && again.changed == 0, "{again:?}");
+        }
+
+        let anna = office.user("anna@od.example.test")?;
+        let user = anna.user().context("user")?;
+        assert_eq!(anna.display_name, "Anna Berg");
+        assert_eq!(anna.addresses, ["anna.berg@od.test"]);
+        assert_eq!(user.principals, ["anna@OD.EXAMPLE.TEST"]);
+        assert_eq!(user.person.title, "Editor");
+        assert_eq!(user.person.company, "Example");
+        assert_eq!(user.person.postal_address, "Gasse 1\n10115 Berlin");
+        let photo = office.directory.photo(anna.id).await?.context("photo")?;
+        ensure!(photo.starts_with(&[0xff, 0xd8]), "no JPEG");
+        assert_eq!(office.user("anna.berg@od.example.test")?.id, anna.id, "a second short name");
+        ends(&office, "gone@od.example.test", plan::DISABLED_THERE)?;
+        ensure!(office.user("root@od.example.test").is_err(), "root is mapped");
+
+        // By login name, by GUID, and nested both ways.
+        let staff = ["anna", "ben", "carla", "juergen"];
+        assert_eq!(office.recipients("staff@od.test"), staff);
+
+        let accounts = posthouse_tests::accounts_of(&office.directory, office.od);
+        let resource = |name: &str| match &accounts.iter().find(|a| a.name == name).unwrap().kind {
+            Kind::Resource(info) => info.clone(),
+            other => panic!("{name} is {other:?}"),
+        };
+        let pine = resource("pine");
+        assert_eq!((pine.kind, pine.capacity), (ResourceKind::Room, Some(12)));
+        assert_eq!(pine.place, "2nd floor");
+        assert_eq!(resource("van").kind, ResourceKind::Equipment);
+        assert_eq!(office.recipients("pine@od.test"), [""; 0], "nobody looks after it");
+        ensure!(
+            accounts
+                .iter()
+                .any(|a| matches!(&a.kind, Kind::Contact(_)) && a.display_name == "Petra Outside"),
+            "no contact"
+        );
+
+        // The other anna is somebody else: the domain and the realm decide.
+        let other = office.user("anna@corp.example.test")?;
+        ensure!(other.id != anna.id && other.name == "anna", "{other:?}");
+        assert_eq!(office.directory.principal("anna@CORP.EXAMPLE.TEST").unwrap().id, other.id);
+        assert_eq!(office.directory.principal("anna@OD.EXAMPLE.TEST").unwrap().id, anna.id);
+        assert_eq!(office.recipients("anna@od.test"), ["anna"]);
+        let john = office.user("john@corp.example.test")?;
+        assert_eq!(john.display_name, "Doe, John");
+        assert_eq!(office.directory.principal("john.doe@CORP.EXAMPLE.TEST").unwrap().id, john.id);
+        ends(&office, "locked@corp.example.test", plan::DISABLED_THERE)?;
+        for (group, members) in [
+            ("sales", &["john", "zoe"][..]),
+            ("unique", &["anna"]),
+            ("inner", &["john", "zoe"]),
+            ("posix", &["anna", "john"]),
+        ] {
+            assert_eq!(office.recipients(&format!("{group}@corp.test")), members, "{group}");
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn changes_arrive_by_their_time_and_removals_by_the_list_of_keys() {
+    od::run(|lab| async move {
+        let office = Office::open(lab).await?;
+        office.sync(office.od).await?;
+        office.sync(office.corp).await?;
+        let anna = office.user("anna@od.example.test")?.id;
+        let zoe = office.user("zoe@corp.example.test")?.id;
+
+        // A new member, a new name, and a new user with the old name.
+        let users = format!("cn=users,{}", office.lab.od.base);
+        let ldif = format!(
+            "dn: uid=anna,{users}\nchangetype: modrdn\nnewrdn: uid=annika\ndeleteoldrdn: 1\n\n\
+             dn: uid=annika,{users}\nchangetype: modify\nreplace: cn\ncn: Annika Berg\n\n\
+             dn: uid=anna,{users}\nchangetype: add\nobjectClass: inetOrgPerson\nobjectClass: posixAccount\n\
+             objectClass: apple-user\nuid: anna\ncn: Anna Nova\nsn: Nova\nuidNumber: 2001\ngidNumber: 20\n\
+             homeDirectory: /Users/anna\napple-generateduid: 11111111-8A2C-4F4D-9E02-000000000001\n\n\
+             dn: uid=dora,{users}\nchangetype: add\nobjectClass: inetOrgPerson\nobjectClass: posixAccount\n\
+             objectClass: apple-user\nuid: dora\ncn: Dora Dorn\nsn: Dorn\nuidNumber: 2002\ngidNumber: 20\n\
+             homeDirectory: /Users/dora\napple-generateduid: 11111111-8A2C-4F4D-9E02-000000000002\n\n\
+             dn: cn=editors,cn=groups,{}\nchangetype: modify\nadd: memberUid\nmemberUid: dora\n\n",
+            office.lab.od.base
+        );
+        office.lab.modify(&office.lab.od, &ldif).await?;
+        let status = office.sync(office.od).await?;
+        ensure!(!status.full && status.problem.is_empty(), "{status:?}");
+        let annika = office.directory.account(anna).context("anna's account")?;
+        assert_eq!(
+            (annika.name.as_str(), annika.display_name.as_str()),
+            ("anna.berg", "Annika Berg")
+        );
+        // The mailbox and its old address stay with her; the newcomer of that name waits for an administrator.
+        assert_eq!(office.recipients("anna@od.test"), ["anna.berg"]);
+        let newcomer = posthouse_tests::accounts_of(&office.directory, office.od);
+        let newcomer = newcomer.iter().find(|a| a.display_name == "Anna Nova").unwrap();
+        ensure!(
+            newcomer.name.starts_with("anna~") && newcomer.state != State::Enabled,
+            "{newcomer:?}"
+        );
+        assert_eq!(office.directory.collisions()[0].account, newcomer.id);
+        ensure!(
+            office.recipients("staff@od.test").contains(&"dora".to_owned()),
+            "dora is in no group"
+        );
+
+        // Moved to another branch, then away.
+        let corp = office.lab.corp.base.clone();
+        let ldif = format!(
+            "dn: cn=Zoë Ünal,ou=people,{corp}\nchangetype: modrdn\nnewrdn: cn=Zoë Ünal\ndeleteoldrdn: 1\n\
+             newsuperior: ou=hidden,{corp}\n\n\
+             dn: uid=anna,ou=people,{corp}\nchangetype: delete\n\n"
+        )
+        .replace("dn: cn=Zoë Ünal,", &format!("dn:: {},", "").replace(":: ,", ": cn=Zo\\C3\\AB \\C3\\9Cnal,"));
+        office
+            .lab
+            .modify(
+                &office.lab.corp,
+                &ldif.replace("newrdn: cn=Zoë Ünal", "newrdn:: Y249Wm/DqyDDnG5hbA=="),
+            )
+            .await?;
+        let status = office.sync(office.corp).await?;
+        ensure!(status.problem.is_empty(), "{status:?}");
+        assert_eq!(office.user("zoe@corp.example.test")?.id, zoe);
+        // Listed no more than once a minute; a full reading lists too.
+        let mut spec = office.spec(office.corp);
+        spec.watermark = None;
+        office.directory.change(actor(), Change::PutSource(Box::new(spec))).await?;
+        let status = office.sync(office.corp).await?;
+        ensure!(status.full, "{status:?}");
+        ends(&office, "anna@corp.example.test", plan::GONE_THERE)?;
+        Ok(())
+    });
+}
+
+#[test]
+fn the_mapping_table_is_tried_on_an_entry_and_then_decides() {
+    od::run(|lab| async move {
+        let office = Office::open(lab).await?;
+        let (corp, password) = (office.spec(office.corp), office.lab.reader_password.clone());
+        let mut options = SourceOptions::default();
+        let list = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
+        options.attributes.insert("title".into(), list(&["departmentNumber"]));
+        options.attributes.insert("display_name".into(), list(&["sn", "cn"]));
+        options.bases =
+            vec![format!("ou=people,{}", corp.base), format!("ou=groups,{}", corp.base)];
+        options.filters.insert("contacts".into(), String::new());
+        let shown = preview_entry(&corp, &options, "corp.test", &password, "john").await?;
+        let shown = shown.context("john")?;
+        assert_eq!(shown.dn, format!("cn=Doe\\2C John,ou=people,{}", corp.base));
+        let account = shown.account.context("account")?;
+        assert_eq!((account.name.as_str(), account.display_name.as_str()), ("john", "John"));
+        let title = shown.fields.iter().find(|field| field.field == "title").unwrap();
+        assert_eq!(title.values, ["Sales"]);
+        assert_eq!(shown.principals, ["john@CORP.EXAMPLE.TEST", "john.doe@CORP.EXAMPLE.TEST"]);
+        for nobody in
+            ["spy", "*", "jo*", "john)(uid=*", &format!("uid=spy,ou=hidden,{}", corp.base)]
+        {
+            let found = preview_entry(&corp, &options, "corp.test", &password, nobody).await?;
+            ensure!(found.is_none(), "{nobody}: {found:?}");
+        }
+        let mut bad = options.clone();
+        bad.filters.insert("users".into(), "(uid=".into());
+        let refused = preview(&corp, &bad, "corp.test", &password).await.unwrap_err();
+        ensure!(matches!(refused, SourceError::BadMapping(_)), "{refused}");
+
+        office.options(office.corp, &options).await?;
+        office.sync(office.corp).await?;
+        ensure!(office.user("spy@corp.example.test").is_err(), "the spy is mapped");
+        let john = office.user("john@corp.example.test")?;
+        assert_eq!(john.user().unwrap().person.title, "Sales");
+
+        // Chosen one by one and by group.
+        let whole = preview(&corp, &options, "corp.test", &password).await?;
+        let key = |name: &str| whole.entries.iter().find(|e| e.name == name).unwrap().key.clone();
+        options.mode = Mode::Chosen;
+        options.chosen = vec![key("sales")];
+        office.options(office.corp, &options).await?;
+        let status = office.sync(office.corp).await?;
+        ensure!(status.full && status.problem.is_empty(), "{status:?}");
+        assert_eq!(office.enabled(office.corp), ["inner", "john", "sales", "zoe"]);
+        ends(&office, "anna@corp.example.test", plan::NOT_CHOSEN)?;
+        options.chosen.push(key("anna"));
+        office.options(office.corp, &options).await?;
+        office.sync(office.corp).await?;
+        assert_eq!(office.enabled(office.corp), ["anna", "inner", "john", "sales", "zoe"]);
+        Ok(())
+    });
+}
+
+#[test]
+fn a_directory_that_cannot_be_read_is_explained_and_disables_nobody() {
+    od::run(|lab| async move {
+        let office = Office::open(lab).await?;
+        office.sync(office.od).await?;
+        let before = office.enabled(office.od);
+        let other_ca = std::fs::read_to_string(&office.lab.other_ca)?;
+        type Spoil = Box<dyn Fn(&mut SourceSpec) + Send>;
+        let cases: Vec<(&str, Spoil)> = vec![
+            ("does not answer", Box::new(|s| s.controllers = vec!["od1.od.example.test:1".into()])),
+            ("not from a trusted authority", Box::new(move |s| s.ca.clone_from(&other_ca))),
+            ("is for another name", Box::new(|s| s.controllers = vec!["10.78.0.10".into()])),
+            ("name or the password", Box::new(|s| s.bind_name = "cn=nobody,dc=x".into())),
+            ("search base", Box::new(|s| s.base = "ou=nowhere,dc=od,dc=example,dc=test".into())),
+            ("is not an LDAP filter", Box::new(|s| s.user_filter = "uid=anna".into())),
+        ];
+        for (says, spoil) in cases {
+            let good = office.spec(office.od);
+            let mut spec = good.clone();
+            spoil(&mut spec);
+            office.directory.change(actor(), Change::PutSource(Box::new(spec))).await?;
+            let error = office.sync(office.od).await.unwrap_err().to_string();
+            ensure!(error.contains(says), "{error:?} does not say {says:?}");
+            assert_eq!(office.spec(office.od).problem, error, "the administrator sees it");
+            office.directory.change(actor(), Change::PutSource(Box::new(good))).await?;
+        }
+        office.lab.slapd(false).await?;
+        ensure!(office.sync(office.od).await.is_err(), "it was away");
+        assert_eq!(office.enabled(office.od), before);
+        office.lab.slapd(true).await?;
+        let status = office.sync(office.od).await?;
+        ensure!(status.problem.is_empty() && status.changed == 0, "{status:?}");
+        assert_eq!(office.spec(office.od).problem, "");
+        Ok(())
+    });
+}
+
+#[test]
+fn users_change_their_passwords_at_the_kdc_and_by_ldap() {
+    const NEW: &str = "Changed-Pass-2027";
+    od::run(|lab| async move {
+        let office = Office::open(lab).await?;
+        for source in [office.od, office.corp] {
+            office.sync(source).await?;
+        }
+        let (folder, host) = (office._folder.path().join("auth"), office.lab.mail_host.clone());
+        let auth = Authenticator::open(office.directory.clone(), AuthOptions { folder, host });
+        let auth = auth.await.map_err(anyhow::Error::msg)?;
+        let web = origin(Service::Http);
+        let renew = async |login: &str, old: &str, new: &str| {
+            let renewed = auth.renew_password(login, old, new, None, &web).await;
+            renewed.map(|identity| identity.account.name.clone())
+        };
+        let refused = |got: Result<String, Unchanged>| match got {
+            Err(Unchanged::Refused(Reason::NewPassword(text))) => text,
+            other => panic!("{other:?}"),
+        };
+
+        // Open Directory: at the KDC, which has rules
+        let (anna, old) = ("anna@od.example.test", "Anna-Pass-2026");
+        let text = refused(renew(anna, old, "short-1").await);
+        ensure!(text.contains("at least 10 characters"), "{text}");
+        assert_eq!(renew(anna, old, NEW).await?, "anna");
+        office.lab.kinit("anna@OD.EXAMPLE.TEST", NEW).await?;
+        ensure!(office.lab.kinit("anna@OD.EXAMPLE.TEST", old).await.is_err(), "the old one works");
+
+        // an ordinary directory: by the extended operation
+        let (anna, old) = ("anna@corp.example.test", "Anna-Corp-2026");
+        assert_eq!(renew(anna, old, NEW).await?, "anna");
+        ensure!(auth.password(anna, NEW, &web).await.is_ok(), "the new one does not work");
+        let old = auth.password(anna, old, &web).await.err();
+        assert_eq!(old, Some(Reason::WrongPassword));
+
+        // a source can forbid it
+        let never =
+            SourceOptions { password_change: PasswordChange::Never, ..SourceOptions::default() };
+        office.options(office.corp, &never).await?;
+        let text = refused(renew(anna, NEW, "Another-Pass-2027").await);
+        ensure!(text.contains("in the directory"), "{text}");
+        Ok(())
+    });
+}

@@ -1,0 +1,349 @@
+//! The main job in a company with an Open Directory: a node is set up with it by one form, and whoever has a ticket of that realm has mail, the pages and the address book, until the directory says no.
+//!
+//! Needs root: see `tests/lab/README.md`.
+
+use std::{
+    path::Path,
+    process::{Output, Stdio},
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, Result, ensure};
+use posthouse_auth::Service;
+use posthouse_tests::{
+    clients::{Person, mapped, text},
+    node::{NodeOptions, TestNode},
+    od::{self, OdLab},
+    sasl::{self, Channel, Client, Kerberos, Tls, Token},
+    wire::{Imap, Lines},
+};
+use tokio::process::Command;
+
+/// What is promised.
+const PROMISE: Duration = Duration::from_secs(60);
+
+/// A node that was set up with the lab's directory by one form, its administrator's password included.
+async fn join(lab: &OdLab) -> Result<TestNode> {
+    let by = format!("[directory.join]\nuser = 'diradmin'\npassword = '{}'\n", lab.admin_password);
+    let node = set_up(lab, &by)?;
+    ensure!(!node.log().contains(&lab.admin_password), "the password is in the log");
+    mapped(&node, "carla").await?;
+    Ok(node)
+}
+
+/// A node that was set up with the lab's directory. The directory's own LDAP is on the same host under another address.
+fn set_up(lab: &OdLab, join: &str) -> Result<TestNode> {
+    let more_answers = format!(
+        "[directory]\nkind = 'open_directory'\ndomain = '{}'\ncontrollers = ['{}']\nca_file = '{}'\nbind_name = '{}'\n\
+         bind_password = '{}'\n{join}",
+        lab.od.domain,
+        lab.host,
+        lab.ca.display(),
+        lab.od.reader,
+        lab.reader_password
+    );
+    // Neither DNS nor the system's configuration names a KDC to the node: it has to know them from its source.
+    let nothing = lab.folder.join("no-realms.conf");
+    std::fs::write(&nothing, "[libdefaults]\ndns_lookup_kdc = false\n")?;
+    let environment = vec![("KRB5_CONFIG".to_owned(), nothing.display().to_string())];
+    let node_toml = format!("[listen]\nldap = ['{0}:389']\nldaps = ['{0}:636']\n", lab.mail_ip);
+    TestNode::with(NodeOptions {
+        more_answers,
+        node_toml: Some(node_toml),
+        listen: Some("standard"),
+        environment,
+        ..NodeOptions::default()
+    })
+}
+
+/// Runs what is printed for an administrator who gives nobody his password; the keytab is in the node's scratch folder then.
+async fn run_commands(lab: &OdLab, node: &TestNode) -> Result<()> {
+    let printed = node.json(["directory", "commands", "--domain", &lab.od.domain])?;
+    let ours =
+        printed.as_array().into_iter().flatten().find(|part| {
+            part["title"].as_str().is_some_and(|title| title.contains("MIT Kerberos"))
+        });
+    for line in ours.context("no commands")?["lines"].as_array().context("no lines")? {
+        lab.on_kdc(line.as_str().context("no line")?, node.scratch()).await?;
+    }
+    Ok(())
+}
+
+fn put_keytab(node: &TestNode, file: &str) -> Result<()> {
+    let put =
+        node.command(["auth", "put-keytab", &node.scratch().join(file).display().to_string()])?;
+    ensure!(put.status.success(), "{}", text(&put));
+    Ok(())
+}
+
+#[test]
+fn keys_are_made_by_an_administrator_here_or_at_the_kdc() {
+    od::run(|lab| async move {
+        let node = set_up(&lab, "")?;
+        let keys = |user: &str, password: &str, more: &[&str]| -> Result<Output> {
+            let file = node.scratch().join("password");
+            std::fs::write(&file, format!("{password}\n"))?;
+            let file = file.display().to_string();
+            let words =
+                ["directory", "keys", &lab.od.domain, "--user", user, "--password-file", &file];
+            node.command([&words[..], more].concat())
+        };
+        let refused = |user: &str, password: &str, says: &[&str]| -> Result<()> {
+            let said = keys(user, password, &[])?;
+            ensure!(!said.status.success(), "{user} makes keys");
+            let said = text(&said);
+            ensure!(says.iter().all(|part| said.contains(part)), "{user}: {said}");
+            Ok(())
+        };
+        let (admin, right) = ("diradmin", lab.admin_password.as_str());
+        refused(admin, "wrong", &["refuses the name or the password of diradmin"])?;
+        refused("nobody", "wrong", &["refuses the name or the password of nobody"])?;
+        refused("carla", &lab.passwords["carla"], &["Operation requires", "directory commands"])?;
+        run_commands(&lab, &node).await?;
+        refused(admin, right, &["there are keys already for imap/mail.example.test", "--replace"])?;
+
+        // A keytab that lacks services is noticed before users complain.
+        let old = "old.example.test";
+        for query in
+            [format!("addprinc -randkey pop/{old}"), format!("ktadd -k old.keytab pop/{old}")]
+        {
+            lab.on_kdc(&format!("kadmin.local -q '{query}'"), node.scratch()).await?;
+        }
+        put_keytab(&node, "old.keytab")?;
+        node.command(["auth", "doctor"])?;
+        let status = node.json(["status"])?["problems"].to_string();
+        ensure!(status.contains(&format!("no keys of OD.EXAMPLE.TEST for imap/{old}")), "{status}");
+
+        // With the file there is nothing to make but for a new name, and the others stay as they are.
+        put_keytab(&node, "posthouse.keytab")?;
+        let entries = || node.json(["auth", "keytab"]);
+        let before = entries()?;
+        for (more, grows) in [(&[][..], false), (&["--name", "mx.example.test"], true)] {
+            let made = keys(admin, right, more)?;
+            ensure!(made.status.success(), "{}", text(&made));
+            let after = entries()?;
+            let of =
+                |all: &serde_json::Value| all["entries"].as_array().cloned().unwrap_or_default();
+            ensure!(of(&before).iter().all(|entry| of(&after).contains(entry)), "{after}");
+            ensure!((of(&after).len() > of(&before).len()) == grows, "{after}");
+        }
+        let replaced = keys(admin, right, &["--replace"])?;
+        ensure!(replaced.status.success(), "{}", text(&replaced));
+        let after = entries()?.to_string();
+        ensure!(after.contains("imap/mail.example.test@OD.EXAMPLE.TEST key version 3"), "{after}");
+        ensure!(!after.contains("mail.example.test@OD.EXAMPLE.TEST key version 2"), "{after}");
+        ensure!(
+            after.contains("imap/mx.example.test@"),
+            "a key that nobody replaced is gone: {after}"
+        );
+        Ok(())
+    });
+}
+
+fn carla<'a>(lab: &'a OdLab, node: &'a TestNode, ccache: &'a str) -> Person<'a> {
+    Person { node, host: &lab.mail_host, name: "carla", realm: &lab.od.realm, ccache }
+}
+
+#[test]
+fn a_ticket_of_open_directory_opens_mail_pages_and_the_address_book() {
+    od::run(|lab| async move {
+        // groups that nobody can write to are not in the address book
+        for group in ["staff", "editors"] {
+            let ldif = format!(
+                "dn: cn={group},cn=groups,{}\nchangetype: modify\nadd: mail\nmail: {group}@example.test\n",
+                lab.od.base
+            );
+            lab.modify(&lab.od, &ldif).await?;
+        }
+        let node = join(&lab).await?;
+        let password = lab.passwords["carla"].clone();
+        let ccache = lab.kinit("carla@OD.EXAMPLE.TEST", &password).await?;
+        let carla = carla(&lab, &node, &ccache);
+        carla.reads_mail(&password).await?;
+        carla.pops_mail().await?;
+        carla.sends_mail().await?;
+
+        // A group within a group, and its member: both are known by their GUID only.
+        for mechanism in ["GSSAPI", "GSS-SPNEGO"] {
+            let staff = carla.finds(mechanism, "(cn=staff)", &["member"]).await?;
+            ensure!(staff.contains("member: cn=editors,ou=groups,"), "{mechanism}: {staff}");
+        }
+        let editors = carla.finds("GSSAPI", "(cn=editors)", &["member"]).await?;
+        ensure!(editors.contains("member: uid=carla,ou=people,"), "{editors}");
+
+        // The pages; a new password goes to the KDC by the protocol of kpasswd.
+        let jar = carla.opens_pages().await?;
+        carla.browses().await?;
+        let change = |old: &str, new: &str| format!(r#"{{"old": "{old}", "new": "{new}"}}"#);
+        let short = change(&password, "short-1");
+        let (status, said) = carla.asks(&jar, "PUT", "/session/password", &short).await?;
+        ensure!(status == "422" && said.contains("at least 10 characters"), "{status} {said}");
+        let good = change(&password, "Changed-Pass-2027");
+        let (status, said) = carla.asks(&jar, "PUT", "/session/password", &good).await?;
+        ensure!(status == "204", "{status} {said}");
+        lab.kinit("carla@OD.EXAMPLE.TEST", "Changed-Pass-2027").await?;
+        ensure!(lab.kinit("carla@OD.EXAMPLE.TEST", &password).await.is_err(), "the old one works");
+        Ok(())
+    });
+}
+
+/// Signs on with a ticket; the connection stays open.
+fn session(
+    lab: &OdLab,
+    node: &TestNode,
+    ccache: &str,
+    service: Service,
+) -> Result<Result<Channel, String>> {
+    let client = |_: &Channel| -> Result<Box<dyn Client>> {
+        Ok(Box::new(Kerberos::new(&Token {
+            ccache: ccache.to_owned(),
+            spnego: service == Service::Http,
+            service: format!("{}@{}", service.kerberos_name(), lab.mail_host),
+            binding: None,
+            sasl: (service != Service::Http).then(String::new),
+        })?))
+    };
+    let mechanism = if service == Service::Http { "Negotiate" } else { "GSSAPI" };
+    sasl::sign_on(node, service, &Tls::new(&node.ca(), None)?, mechanism, &client)
+}
+
+const CONNECTED: [Service; 4] = [Service::Imap, Service::Pop3, Service::Submission, Service::Ldap];
+
+#[test]
+fn who_is_disabled_in_open_directory_is_out_of_every_session_within_a_minute() {
+    od::run(|lab| async move {
+        let node = join(&lab).await?;
+        let ccache = lab.kinit("carla@OD.EXAMPLE.TEST", &lab.passwords["carla"]).await?;
+        let carla = carla(&lab, &node, &ccache);
+        let jar = carla.opens_pages().await?;
+        let mut open = Vec::new();
+        for service in CONNECTED {
+            let channel = session(&lab, &node, &ccache, service)?;
+            let mut channel = channel.map_err(anyhow::Error::msg).context(service.title())?;
+            if service == Service::Imap {
+                channel.send(b"b SELECT INBOX\r\nc IDLE\r\n")?;
+                while !channel.line()?.starts_with('+') {}
+            }
+            open.push((service, channel));
+        }
+        let (status, said) = carla.asks(&jar, "GET", "/session", "").await?;
+        ensure!(status == "200", "{status} {said}");
+
+        // As macOS Server does it: the word stands before every way to sign on.
+        let disabled = "replace: authAuthority\n\
+             authAuthority: ;DisabledUser;;ApplePasswordServer;0x3,1024 35 1 root@od1.od.example.test:10.78.0.10\n\
+             authAuthority: ;DisabledUser;;Kerberosv5;0x3;carla@OD.EXAMPLE.TEST;OD.EXAMPLE.TEST;1024 35 1\n";
+        let ldif =
+            format!("dn: uid=carla,cn=users,{}\nchangetype: modify\n{disabled}\n", lab.od.base);
+        lab.modify(&lab.od, &ldif).await?;
+        let began = Instant::now();
+        let waiting = open.into_iter().map(|(service, mut channel)| {
+            tokio::task::spawn_blocking(move || {
+                channel.patience(PROMISE)?;
+                channel.rest().with_context(|| format!("{} goes on", service.title()))?;
+                Ok::<_, anyhow::Error>((service.title(), began.elapsed()))
+            })
+        });
+        for ended in waiting.collect::<Vec<_>>() {
+            let (service, after) = ended.await??;
+            println!("{service}: {after:?}");
+            ensure!(after < PROMISE, "{service} ended after {after:?}");
+        }
+        let (status, said) = carla.asks(&jar, "GET", "/session", "").await?;
+        ensure!(status == "401", "the pages: {status} {said}");
+        // The ticket is still good; the account is not.
+        for service in CONNECTED.into_iter().chain([Service::Http]) {
+            let again = session(&lab, &node, &ccache, service)?;
+            ensure!(again.is_err(), "{} takes the ticket again", service.title());
+        }
+        Ok(())
+    });
+}
+
+/// Shows the node a ticket for IMAP, of the realm that this krb5.conf has the host in; the code of the refusal.
+async fn refused(lab: &OdLab, node: &TestNode, ccache: &str, krb5_conf: &Path) -> Result<String> {
+    let mut python = Command::new("/usr/bin/python3");
+    python.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tools/gss-client.py"));
+    python.args(["spnego", &format!("imap@{}", lab.mail_host)]).stdin(Stdio::null());
+    let output = python.env("KRB5CCNAME", ccache).env("KRB5_CONFIG", krb5_conf).output().await?;
+    let said = text(&output);
+    ensure!(!output.stdout.is_empty(), "no ticket: {said}");
+    let mut imap = Lines::plain(node.port("imap"))?;
+    imap.line()?;
+    let token = said.lines().next().unwrap_or_default();
+    imap.send(format!("a AUTHENTICATE GSS-SPNEGO {token}\r\n").as_bytes())?;
+    let answer = imap.line()?;
+    ensure!(answer.starts_with("a NO"), "{answer}");
+    newest(node)
+}
+
+/// The code of the newest failure, as the guide lists it.
+fn newest(node: &TestNode) -> Result<String> {
+    let all = node.json(["auth", "explain", "last", "--limit", "1"])?;
+    let one = &all.get("items").unwrap_or(&all)[0];
+    Ok(one["codes"][0].as_str().with_context(|| format!("{all}"))?.to_owned())
+}
+
+#[test]
+fn what_a_kdc_of_mit_and_a_second_realm_bring_about_is_explained() {
+    od::run(|lab| async move {
+        let node = join(&lab).await?;
+        let scratch = node.scratch().to_owned();
+        let kdc = async |realm: &str, query: &str| {
+            let line = format!("kadmin.local -r {realm} -q '{query}'");
+            lab.on_kdc(&line, &scratch).await
+        };
+        let (od, corp) = (lab.od.realm.as_str(), lab.corp.realm.as_str());
+
+        // One realm trusts the other; whose people are not mapped.
+        for realm in [od, corp] {
+            kdc(realm, &format!("addprinc -pw Trust-Pass-2026 krbtgt/{od}@{corp}")).await?;
+        }
+        let john = lab.kinit(&format!("john@{corp}"), &lab.passwords["john@corp"]).await?;
+        let code = refused(&lab, &node, &john, &lab.krb5_conf).await?;
+        assert_eq!(code, "not-mapped", "somebody of a trusted realm");
+
+        // The client's computer takes the host for one of the other realm.
+        kdc(corp, &format!("addprinc -randkey imap/{}", lab.mail_host)).await?;
+        let wrong = scratch.join("krb5.conf");
+        let ours = format!("{} = {od}", lab.mail_host);
+        let conf = std::fs::read_to_string(&lab.krb5_conf)?;
+        std::fs::write(&wrong, conf.replace(&ours, &format!("{} = {corp}", lab.mail_host)))?;
+        let code = refused(&lab, &node, &john, &wrong).await?;
+        assert_eq!(code, "other-realm", "a service of another realm");
+
+        // New keys were made on the KDC, and then taken into use here.
+        let password = &lab.passwords["carla"];
+        let before = lab.kinit(&format!("carla@{od}"), password).await?;
+        let mut kvno = Command::new("kvno");
+        let service = format!("imap/{}", lab.mail_host);
+        let got = kvno.arg(&service).env("KRB5CCNAME", &before).output().await?;
+        ensure!(got.status.success(), "{}", text(&got));
+        kdc(od, &format!("ktadd -k new.keytab {service}")).await?;
+        let old = scratch.join("before");
+        std::fs::copy(before.trim_start_matches("FILE:"), &old)?;
+        let after = lab.kinit(&format!("carla@{od}"), password).await?;
+        let code = refused(&lab, &node, &after, &lab.krb5_conf).await?;
+        assert_eq!(code, "old-keytab");
+        put_keytab(&node, "new.keytab")?;
+        let old = format!("FILE:{}", old.display());
+        assert_eq!(refused(&lab, &node, &old, &lab.krb5_conf).await?, "old-ticket");
+
+        // Passwords that the KDC judges.
+        node.json(["setting", "set", "auth.password_by_kerberos", "true"])?;
+        for (query, name, code) in [
+            ("modprinc -expire \"2 days ago\" carla", "carla", "expired"),
+            ("modprinc +needchange juergen", "juergen", "password-expired"),
+            ("modprinc -allow_tix alice", "alice", "disabled"),
+        ] {
+            kdc(od, query).await?;
+            mapped(&node, name).await?;
+            let mut imap = Imap(Lines::tls(node.port("imaps"), &node.ca())?);
+            imap.0.line()?;
+            let said = imap.command(&format!("LOGIN {name} {}", lab.passwords[name]))?;
+            ensure!(said.last().is_some_and(|line| line.starts_with("t NO")), "{name}: {said:?}");
+            assert_eq!(newest(&node)?, code, "{query}");
+        }
+        Ok(())
+    });
+}

@@ -1,0 +1,122 @@
+//! The Debian package on a Debian that has nothing else of ours: installed beside another mail server, set up, upgraded, removed,
+//! installed again and purged. Mail is there all the time.
+
+use std::{
+    fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    process::Command,
+    time::Duration,
+};
+
+use anyhow::ensure;
+use posthouse_tests::{
+    cluster::wait,
+    debian::Debian,
+    node::{PASSWORD, program},
+    wire::{Imap, Smtp},
+};
+
+const PATIENCE: Duration = Duration::from_secs(30);
+const ANSWERS: &str =
+    "host = 'mail.example.test'\ndomain = 'example.test'\n[administrator]\nname = 'admin'\n";
+const DATA: &str = "/var/lib/posthouse";
+
+/// Packs the program that all tests use.
+fn pack(folder: &Path, version: &str) -> PathBuf {
+    let build = Path::new(env!("CARGO_MANIFEST_DIR")).join("../image/package/build");
+    let output = Command::new(build)
+        .env("PACKAGE_DEBUG", "1")
+        .env("PACKAGE_PROGRAM", program())
+        .env("PACKAGE_VERSION", version)
+        .env("PACKAGE_OUT", folder)
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    PathBuf::from(String::from_utf8_lossy(&output.stdout).trim())
+}
+
+/// Installs a package and returns what the administrator reads.
+fn install(debian: &Debian, package: &Path) -> String {
+    fs::copy(package, debian.path("/var/tmp/posthouse.deb")).unwrap();
+    debian.shell("dpkg --install /var/tmp/posthouse.deb").unwrap()
+}
+
+/// Ids of the messages in the mailbox, once the node serves.
+fn mail(debian: &Debian) -> Vec<String> {
+    let ca = debian.path(&format!("{DATA}/tls/ca.pem"));
+    let address = SocketAddr::from((debian.ip(), 993));
+    let read = || Imap::sign_on(address, &ca, "admin", PASSWORD)?.message_ids("INBOX");
+    wait(PATIENCE, read).unwrap_or_else(|error| panic!("{error:#}\n{}", debian.log()))
+}
+
+#[test]
+fn mail_outlives_upgrade_removal_and_purge_of_the_package() {
+    let folder = tempfile::tempdir().unwrap();
+    let [old, new] = ["1.0.0", "1.1.0"].map(|version| pack(folder.path(), version));
+    let debian = Debian::start().unwrap();
+    // as Exim does
+    let other =
+        "systemd-run --quiet --unit=other systemd-socket-activate --listen=127.0.0.1:25 /bin/cat";
+    debian.shell(other).unwrap();
+    debian.shell("until ss -ltnH sport = :25 | grep -q .; do sleep 0.05; done").unwrap();
+
+    // it waits for its set-up, and takes nothing but the port for that
+    let told = install(&debian, &old);
+    assert!(told.contains("posthouse status") && told.contains("has port 25"), "{told}");
+    let listening = debian.shell("ss -ltnpH | grep posthouse").unwrap();
+    assert!(listening.contains(":4040") && listening.lines().count() == 1, "{listening}");
+    let told = debian.shell("posthouse status").unwrap();
+    assert!(told.contains(&format!("https://{}:4040/", debian.ip())), "{told}");
+    let code = told.split_whitespace().find(|word| word.len() == 14 && word.as_bytes()[4] == b'-');
+    let journal = debian.shell("journalctl --no-pager").unwrap();
+    assert!(!journal.contains(code.unwrap()), "the code is in the log");
+
+    // root sets it up with a file that only root can read; all of it belongs to the service
+    let answers = debian.path("/root/answers.toml");
+    fs::write(&answers, format!("{ANSWERS}password = '{PASSWORD}'\n")).unwrap();
+    debian.shell("chmod 600 /root/answers.toml && systemctl stop posthouse").unwrap();
+    let told = debian.shell("posthouse setup --answers /root/answers.toml").unwrap();
+    assert!(told.contains("listens there") && told.contains("systemctl start posthouse"), "{told}");
+    assert_eq!(debian.shell(&format!("find {DATA} ! -user posthouse")).unwrap(), "");
+
+    // everything but port 25 is served, and that as soon as it is free
+    debian.shell("systemctl start posthouse").unwrap();
+    assert_eq!(mail(&debian), [""; 0]);
+    let status = debian.shell("posthouse status --json").unwrap();
+    assert!(
+        status.contains("smtp does not listen on [::]:25: a program of the user root"),
+        "{status}"
+    );
+    debian.shell("systemctl stop other").unwrap();
+    let smtp = SocketAddr::from((debian.ip(), 25));
+    let mut smtp = wait(PATIENCE, || Smtp::connect(smtp)).unwrap();
+    let message = "From: <a@remote.example>\r\nMessage-ID: <kept>\r\nSubject: kept\r\n\r\ntext";
+    let reply = smtp.deliver("admin@example.test", message).unwrap();
+    assert!(reply.starts_with("250"), "{reply}");
+
+    let process = || debian.shell("systemctl show --property=MainPID posthouse").unwrap();
+    let before = process();
+    install(&debian, &new);
+    assert_ne!(process(), before, "the old program still runs");
+    assert_eq!(mail(&debian), ["kept"]);
+
+    debian.shell("dpkg --remove posthouse").unwrap();
+    assert!(Smtp::connect(SocketAddr::from((debian.ip(), 25))).is_err(), "it still runs");
+    install(&debian, &new);
+    assert_eq!(mail(&debian), ["kept"]);
+
+    let told = debian.shell("dpkg --purge posthouse").unwrap();
+    assert!(told.contains("is kept"), "{told}");
+    install(&debian, &new);
+    assert_eq!(mail(&debian), ["kept"]);
+
+    // a node that was never set up leaves nothing behind
+    debian.shell(&format!("dpkg --purge posthouse && rm -r {DATA}")).unwrap();
+    install(&debian, &new);
+    let gone = debian.shell("dpkg --purge posthouse").and_then(|told| {
+        ensure!(!debian.path(DATA).exists(), "{told}");
+        Ok(())
+    });
+    gone.unwrap();
+}

@@ -1,0 +1,420 @@
+//! What an administrator does when nodes are lost, late or to be emptied: recover, promote, join again, drain, leave.
+
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use posthouse_tests::{
+    checker::judge,
+    cluster::{TestCluster, wait},
+    ledger::Op,
+    load::{Endpoint, Load, LoadOptions, last_views, message},
+    node::TestNode,
+};
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+fn deliver(cluster: &TestCluster, node: usize, user: &str, id: &str) {
+    wait(PATIENCE, || {
+        let mut smtp = Endpoint::of(cluster, node)?.smtp(PATIENCE)?;
+        let reply = smtp.deliver(&format!("{user}@example.test"), &message(id))?;
+        ensure!(reply.starts_with("250"), "{reply}");
+        Ok(())
+    })
+    .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+}
+
+/// Waits until a node shows these messages of a user, each once.
+fn has(cluster: &TestCluster, node: usize, user: &str, ids: &[&str]) {
+    wait(PATIENCE, || {
+        let mut imap = Endpoint::of(cluster, node)?.imap(user, PATIENCE)?;
+        let found = imap.message_ids("INBOX")?;
+        for id in ids {
+            let times = found.iter().filter(|one| one == id).count();
+            ensure!(times == 1, "node {node} shows {user} {found:?}: {id} {times} times");
+        }
+        Ok(())
+    })
+    .unwrap_or_else(|error| {
+        panic!("{error:#}\n{:#}\n{}", cluster.status(node).unwrap_or_default(), cluster.logs())
+    });
+}
+
+/// Runs the command line and returns what it says; a refusal that lasts fails the test. On a busy machine a majority is lost for
+/// moments.
+fn told(node: &TestNode, words: &[&str]) -> String {
+    wait(PATIENCE, || {
+        let output = node.command(words)?;
+        let errors = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "{words:?}: {errors}");
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    })
+    .unwrap_or_else(|error| panic!("{error:#}\n{}", node.log()))
+}
+
+/// What the program says when it refuses.
+fn refused(node: &TestNode, words: &[&str]) -> String {
+    let output = node.command(words).unwrap();
+    assert!(!output.status.success(), "{words:?}: {output:?}");
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+/// The node that is left goes on by one order, which has said before what may be missing.
+fn go_on_alone(cluster: &mut TestCluster, left: usize, lost: &[usize]) {
+    let lost: Vec<String> = lost.iter().map(usize::to_string).collect();
+    let order = ["cluster", "recover", "--lost", &lost.join(",")];
+    // a node that was just killed may still count as one that answers
+    let plan = wait(PATIENCE, || {
+        let plan = cluster.node(left).command([&order[..], &["--dry-run"]].concat())?;
+        ensure!(plan.status.success(), "{}", String::from_utf8_lossy(&plan.stderr));
+        Ok(String::from_utf8_lossy(&plan.stdout).into_owned())
+    })
+    .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+    let year = "has what was changed until 20";
+    let copy = format!("the copy on node {left}");
+    let last = lost.last().unwrap();
+    for wanted in
+        [year, &copy, "came and was changed until 20", &format!("{last} had accepted any")]
+    {
+        assert!(plan.contains(wanted), "{wanted} is missing in:\n{plan}");
+    }
+    told(cluster.node(left), &[&order[..], &["--yes"]].concat());
+    cluster.node_mut(left).find_services().unwrap();
+    let status = cluster.status(left).unwrap();
+    let stores = status["stores"].as_array().unwrap();
+    assert!(stores.iter().all(|store| store["quorum"] == true), "{status:#}");
+    let again = refused(cluster.node(left), &["cluster", "recover", "--yes"]);
+    assert!(again.contains("nothing stands still"), "{again}");
+}
+
+/// What node 2 says once node 1 is gone, which had all votes on store 1 and the directory.
+fn last_copies_are_named(cluster: &TestCluster) -> anyhow::Result<()> {
+    let status = cluster.status(2)?;
+    let domain = &status["domain_group"];
+    ensure!(domain["voters"] == serde_json::json!([1]), "{domain}");
+    let stores = status["stores"].as_array().context("no stores")?;
+    let first = stores.iter().find(|store| store["id"] == 1).context("no store 1")?;
+    let replicas = first["replicas"].as_array().context("no replicas")?;
+    let votes: Vec<_> = replicas.iter().map(|one| (&one["node"], &one["voter"])).collect();
+    ensure!(votes == [(&1.into(), &true.into()), (&2.into(), &false.into())], "{first}");
+    ensure!(replicas[1]["lag"] == 0 && replicas[1]["last_change"].is_u64(), "{first}");
+    let nodes = status["nodes"].as_array().context("no nodes")?;
+    let said = nodes[1]["what_if_lost"].as_str().context("nothing is said")?;
+    ensure!(said.contains("store 1 stands still already, and this is perhaps"), "{said}");
+    Ok(())
+}
+
+/// Overwrites the begin of a database, as a disk that did not keep it. Without its log, which may have all of it still.
+fn damage(path: &std::path::Path) {
+    let _ = std::fs::remove_file(format!("{}-wal", path.display()));
+    let mut bytes = std::fs::read(path).unwrap();
+    let end = bytes.len().min(4096);
+    bytes[..end].fill(0x5a);
+    std::fs::write(path, bytes).unwrap();
+}
+
+#[test]
+fn databases_that_a_disk_did_not_keep_come_from_the_other_nodes() {
+    let mut cluster = TestCluster::start(3).unwrap();
+    deliver(&cluster, 1, "anna", "before");
+    cluster.wait_until_whole().unwrap();
+    cluster.stop(3).unwrap();
+    let data = cluster.node(3).data().to_owned();
+    let files = ["store-1/store.db", "domain/directory.sqlite"];
+    files.iter().for_each(|file| damage(&data.join(file)));
+    deliver(&cluster, 1, "anna", "meanwhile");
+    cluster.restart(3).unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+    cluster.wait_until_whole().unwrap();
+    for file in files {
+        let (folder, name) = file.split_once('/').unwrap();
+        let aside = data.join(folder).join("damaged").join(name);
+        assert!(aside.exists(), "{} is kept for a while", aside.display());
+    }
+    cluster.node(3).wait_for_log(&["store", "was lost and is filled anew"]).unwrap();
+    cluster.kill(1).unwrap();
+    has(&cluster, 3, "anna", &["before", "meanwhile"]);
+}
+
+#[test]
+fn a_node_that_is_alone_says_what_to_do_about_a_damaged_database() {
+    let mut cluster = TestCluster::start(1).unwrap();
+    cluster.stop(1).unwrap();
+    damage(&cluster.node(1).data().join("store-1/store.db"));
+    assert!(cluster.restart(1).is_err());
+    let log = cluster.node(1).log();
+    assert!(log.contains("no other node has a replica") && log.contains("backup"), "{log}");
+    assert!(!cluster.node(1).data().join("store-1/damaged").exists(), "nothing is moved away");
+}
+
+#[test]
+fn of_two_nodes_the_one_that_is_left_goes_on_when_it_is_told_to() {
+    let mut cluster = TestCluster::start(2).unwrap();
+    for user in ["anna", "bob"] {
+        deliver(&cluster, 1, user, "before");
+    }
+    cluster.wait_until_whole().unwrap();
+    cluster.kill(1).unwrap();
+    // Nobody can know here whether the other one is dead. What this node leads takes mail for the other's mailboxes, which waits.
+    deliver(&cluster, 2, "anna", "alone");
+    let refusal = refused(cluster.node(2), &["cluster", "promote", "1", "2", "--yes"]);
+    assert!(!refusal.is_empty());
+    wait(PATIENCE, || last_copies_are_named(&cluster)).unwrap_or_else(|error| panic!("{error:#}"));
+    go_on_alone(&mut cluster, 2, &[1]);
+    for user in ["anna", "bob"] {
+        deliver(&cluster, 2, user, "after");
+        has(&cluster, 2, user, &["before", "after"]);
+    }
+    cluster.wait_until_delivered().unwrap();
+    has(&cluster, 2, "anna", &["before", "alone", "after"]);
+    // the lost one finds that it was removed, whatever it has
+    assert!(cluster.restart(1).is_err() || cluster.node(1).wait_for_log(&["removed"]).is_ok());
+    has(&cluster, 2, "anna", &["before", "alone", "after"]);
+}
+
+#[test]
+fn a_mailbox_that_was_lost_with_its_store_begins_anew_in_the_one_that_it_came_from() {
+    let mut cluster = TestCluster::start(3).unwrap();
+    told(cluster.node(1), &["store", "set-replicas", "3", "1", "--yes"]);
+    wait(PATIENCE, || {
+        let stores = cluster.status(1)?["stores"].clone();
+        let third = stores.as_array().into_iter().flatten().find(|store| store["id"] == 3);
+        let replicas = third.and_then(|store| store["replicas"].as_array()).context("no store")?;
+        ensure!(replicas.len() == 1 && replicas[0]["node"] == 3, "{replicas:?}");
+        Ok(())
+    })
+    .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+    cluster.move_mailbox("anna", 1).unwrap();
+    deliver(&cluster, 1, "anna", "before");
+    cluster.move_mailbox("anna", 3).unwrap();
+    has(&cluster, 1, "anna", &["before"]);
+    cluster.kill(3).unwrap();
+    // what the dead node had is known although it does not answer
+    let loss = "only replica of store 3 with 1 mailboxes: they would be lost";
+    wait(PATIENCE, || {
+        let refusal = refused(cluster.node(1), &["cluster", "remove", "3", "--yes"]);
+        ensure!(refusal.contains(loss) && !refusal.contains("no majority"), "{refusal}");
+        Ok(())
+    })
+    .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+    let plan = told(cluster.node(1), &["cluster", "remove", "3", "--force", "--yes"]);
+    assert!(plan.contains(loss), "{plan}");
+    deliver(&cluster, 2, "anna", "after");
+    has(&cluster, 2, "anna", &["after"]);
+}
+
+#[test]
+fn one_of_three_goes_on_when_the_majority_is_lost_for_good() {
+    let mut cluster = TestCluster::start(3).unwrap();
+    for user in ["anna", "bob"] {
+        deliver(&cluster, 2, user, "before");
+    }
+    cluster.wait_until_whole().unwrap();
+    let refusal = refused(cluster.node(3), &["cluster", "recover", "--lost", "1,2", "--yes"]);
+    assert!(refusal.contains("node 1 (n1.example.test) answers"), "{refusal}");
+    cluster.kill(1).unwrap();
+    cluster.kill(2).unwrap();
+    wait(PATIENCE, || {
+        let refusal = refused(cluster.node(3), &["cluster", "recover", "--lost", "1", "--yes"]);
+        ensure!(refusal.contains("name it as lost, too"), "{refusal}");
+        Ok(())
+    })
+    .unwrap();
+    go_on_alone(&mut cluster, 3, &[1, 2]);
+    for user in ["anna", "bob"] {
+        deliver(&cluster, 3, user, "after");
+        has(&cluster, 3, user, &["before", "after"]);
+    }
+    // and it can grow again
+    let number = cluster.add("main").unwrap();
+    has(&cluster, number, "bob", &["before", "after"]);
+}
+
+#[test]
+fn the_node_that_replaces_a_dead_one_becomes_the_home_of_mailboxes() {
+    let mut cluster = TestCluster::start(3).unwrap();
+    // each node is the home of a mailbox
+    cluster.move_mailbox("chen", 2).unwrap();
+    cluster.move_mailbox("bob", 3).unwrap();
+    deliver(&cluster, 1, "bob", "before");
+    cluster.wait_until_whole().unwrap();
+    cluster.kill(3).unwrap();
+    let code = wait(PATIENCE, || {
+        let outcome = cluster.node(1).json(["cluster", "replace", "3", "--yes"])?;
+        Ok(outcome["invite"]["code"].as_str().context("no code")?.to_owned())
+    })
+    .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+    assert_eq!(cluster.add_with("main", Some(code)).unwrap(), 4);
+    has(&cluster, 4, "bob", &["before"]);
+    // it has to have answered for half a minute first
+    wait(PATIENCE * 2, || {
+        let stores = cluster.status(1)?["stores"].clone();
+        let leads = |store: &&serde_json::Value| {
+            store["home"] == 4 && store["leader"] == 4 && store["mailboxes"] != 0
+        };
+        let found = stores.as_array().into_iter().flatten().find(leads);
+        found.with_context(|| format!("{stores:#}")).map(drop)
+    })
+    .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+    has(&cluster, 2, "bob", &["before"]);
+}
+
+/// Replaces the authority and waits until the former one is not trusted any more; `meanwhile` happens while it is being replaced.
+fn replace_authority(cluster: &mut TestCluster, meanwhile: impl FnOnce(&mut TestCluster)) {
+    let fingerprint = |cluster: &TestCluster| -> anyhow::Result<(String, String)> {
+        let authority = cluster.status(1)?["authority"].clone();
+        let text = |name: &str| Some(authority[name].as_str()?.to_owned());
+        text("fingerprint").zip(text("next_fingerprint")).context("no authority")
+    };
+    let (before, _) = fingerprint(cluster).unwrap();
+    wait(PATIENCE, || cluster.node(1).json(["cluster", "rotate-ca", "--yes"])).unwrap();
+    meanwhile(cluster);
+    wait(PATIENCE, || {
+        let (now, next) = fingerprint(cluster)?;
+        ensure!(now != before && next.is_empty(), "{now} is being replaced by {next}");
+        Ok(())
+    })
+    .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+}
+
+/// Attack A40
+#[test]
+fn the_authority_is_replaced_to_its_end_while_clients_work_and_a_node_comes_and_goes() {
+    let mut cluster = TestCluster::start(3).unwrap();
+    let options = LoadOptions::default();
+    let load = Load::start(&cluster, options.clone()).unwrap();
+    load.wait_for(100, PATIENCE).unwrap();
+    let began: Vec<_> = (1..=3).map(|number| cluster.node(number).log().len()).collect();
+    replace_authority(&mut cluster, |_| load.wait_for(100, PATIENCE).unwrap());
+    // connections that rested on the former one are renewed within seconds
+    load.wait_for(400, PATIENCE).unwrap();
+    let history = load.ledger().history();
+    let deliveries = history.iter().filter(|one| matches!(one.op, Op::Deliver { .. }));
+    let refused: Vec<_> = deliveries.filter(|one| !one.outcome.is_done()).collect();
+    assert!(refused.is_empty(), "{refused:?}");
+    for (number, began) in (1..).zip(began) {
+        let log = cluster.node(number).log().split_off(began);
+        let refused = ["cannot be reached", "cannot be renewed", "certificate is not"];
+        let bad = log.lines().find(|line| refused.iter().any(|text| line.contains(text)));
+        assert_eq!(bad, None, "node {number}");
+    }
+
+    // a node that is away holds it up, and comes back as if nothing had happened
+    cluster.stop(3).unwrap();
+    load.refresh(&cluster);
+    replace_authority(&mut cluster, |cluster| {
+        load.wait_for(200, PATIENCE).unwrap();
+        let waits = cluster.status(1).unwrap()["authority"]["waiting_for"].clone();
+        assert!(waits.as_array().unwrap().contains(&3.into()), "{waits}");
+        cluster.restart(3).unwrap();
+        load.refresh(cluster);
+    });
+    load.wait_for(200, PATIENCE).unwrap();
+    let history = load.finish();
+    cluster.wait_until_whole().unwrap();
+    let (last, damaged) = last_views(&cluster, 3, &options.mailboxes).unwrap();
+    let verdict = judge(&history, &last, &damaged);
+    assert!(verdict.violations.is_empty() && verdict.acknowledged > 200, "{verdict:#?}");
+}
+
+#[test]
+fn a_node_that_missed_a_new_authority_comes_back_with_a_code_and_everything_it_has() {
+    let mut cluster = TestCluster::start(3).unwrap();
+    deliver(&cluster, 1, "anna", "before");
+    cluster.wait_until_whole().unwrap();
+    cluster.stop(3).unwrap();
+    wait(PATIENCE, || cluster.node(1).json(["cluster", "rotate-ca", "--yes"])).unwrap();
+    // the node that is away holds it up
+    wait(PATIENCE, || {
+        let output = cluster.node(1).command(["cluster", "rotate-ca", "--finish", "--yes"])?;
+        ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        Ok(())
+    })
+    .unwrap();
+    deliver(&cluster, 2, "anna", "meanwhile");
+    // it serves what it has, and says what to do
+    cluster.restart(3).unwrap();
+    cluster.node(3).wait_for_log(&["authority", "posthouse join --again CODE"]).unwrap();
+    for node in [1, 3] {
+        let warnings = cluster.status(node).unwrap()["warnings"].to_string();
+        assert!(warnings.contains("posthouse join --again CODE"), "node {node}: {warnings}");
+    }
+    cluster.stop(3).unwrap();
+    let code = wait(PATIENCE, || cluster.invite(1)).unwrap();
+    let wrong = refused(cluster.node(3), &["join", &code]);
+    assert!(wrong.contains("--again") || wrong.contains("already"), "{wrong}");
+    told(cluster.node(3), &["join", "--again", &code]);
+    cluster.restart(3).unwrap();
+    cluster.wait_until_whole().unwrap();
+    has(&cluster, 3, "anna", &["before", "meanwhile"]);
+    let nodes = cluster.status(1).unwrap()["nodes"].as_array().unwrap().len();
+    assert_eq!(nodes, 3, "it is the same member");
+}
+
+#[test]
+fn a_node_that_was_emptied_while_it_was_off_gives_its_replicas_up_when_it_comes_back() {
+    let mut cluster = TestCluster::start(3).unwrap();
+    deliver(&cluster, 1, "anna", "before");
+    cluster.wait_until_whole().unwrap();
+    let stores = |cluster: &TestCluster| -> Vec<String> {
+        let names = std::fs::read_dir(cluster.node(3).data()).unwrap();
+        let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+        names.filter(|name| name.starts_with("store-")).collect()
+    };
+    assert!(!stores(&cluster).is_empty(), "node 3 has no replica");
+    cluster.stop(3).unwrap();
+    told(cluster.node(1), &["store", "drain", "3", "--yes"]);
+    cluster.restart(3).unwrap();
+    wait(PATIENCE, || {
+        let left = stores(&cluster);
+        ensure!(left.is_empty(), "node 3 still has {left:?}");
+        Ok(())
+    })
+    .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+    has(&cluster, 3, "anna", &["before"]);
+}
+
+#[test]
+fn a_node_is_emptied_and_leaves_while_mail_flows() {
+    let cluster = TestCluster::start(2).unwrap();
+    for user in ["anna", "bob"] {
+        deliver(&cluster, 1, user, "before");
+    }
+    cluster.wait_until_whole().unwrap();
+    told(cluster.node(2), &["store", "drain", "1", "--yes"]);
+    deliver(&cluster, 1, "anna", "draining");
+    wait(PATIENCE, || {
+        let status = cluster.status(2)?;
+        let stores = status["stores"].as_array().context("no stores")?;
+        let led = stores.iter().filter(|store| store["leader"] == 1).count();
+        ensure!(led == 0, "node 1 still leads {led} stores");
+        Ok(())
+    })
+    .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+    // an administrator thinks better of it, twice
+    told(cluster.node(2), &["store", "undrain", "1", "--yes"]);
+    told(cluster.node(1), &["cluster", "leave", "--yes"]);
+    told(cluster.node(2), &["store", "undrain", "1", "--yes"]);
+    let state = cluster.status(2).unwrap()["nodes"][0]["state"].clone();
+    assert_eq!(state, "active", "{}", cluster.logs());
+    told(cluster.node(1), &["cluster", "leave", "--yes"]);
+    wait(PATIENCE, || {
+        let status = cluster.status(2)?;
+        let nodes = status["nodes"].as_array().context("no nodes")?;
+        let first = nodes.iter().find(|node| node["id"] == 1);
+        let gone = first.is_none_or(|node| node["state"] == "removed");
+        ensure!(gone, "node 1 is still there: {first:?}");
+        Ok(())
+    })
+    .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+    let pid = nix::unistd::Pid::from_raw(cluster.node(1).pid() as i32);
+    wait(PATIENCE, || {
+        let ended = nix::sys::wait::waitpid(pid, Some(nix::sys::wait::WaitPidFlag::WNOHANG));
+        ensure!(!matches!(ended, Ok(nix::sys::wait::WaitStatus::StillAlive)), "it still runs");
+        Ok(())
+    })
+    .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
+    for user in ["anna", "bob"] {
+        deliver(&cluster, 2, user, "after");
+        has(&cluster, 2, user, &["before", "after"]);
+    }
+    has(&cluster, 2, "anna", &["draining"]);
+}

@@ -1,0 +1,237 @@
+//! Two sites of three nodes each, 150 ms apart: people in a site do not notice the distance, each site works alone while the line
+//! between them is cut, and afterwards everything is there once.
+
+use std::{
+    process::Command,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, Result, ensure};
+use posthouse_tests::{
+    checker::judge,
+    cluster::{ClusterOptions, TestCluster, wait},
+    load::{Endpoint, Load, LoadOptions, Web, last_views},
+    netns,
+    node::PASSWORD,
+    relay::Link,
+};
+use serde_json::Value;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+const BERLIN: [usize; 3] = [1, 2, 3];
+const HAMBURG: [usize; 3] = [4, 5, 6];
+/// From one site to the other and back.
+const ROUND_TRIP: Duration = Duration::from_millis(150);
+/// For how long nobody else may lead: many times what the groups wait for a leader.
+const STEADY: Duration = Duration::from_secs(10);
+/// A setting that no client changes.
+const SETTING: &str = "ldap.time_limit_seconds";
+
+/// Who works in which site. The clients of the load use the first of each.
+const BERLINERS: [&str; 2] = ["anna", "bob"];
+const HAMBURGERS: [&str; 2] = ["chen", "dora"];
+
+/// Changes the line between the sites.
+fn line(cluster: &TestCluster, link: Link) {
+    for one in BERLIN {
+        HAMBURG.iter().for_each(|other| cluster.relay.set_both(one, *other, link));
+    }
+}
+
+fn far() -> Link {
+    Link::slow(ROUND_TRIP / 2, Duration::ZERO)
+}
+
+fn list<'a>(value: &'a Value, name: &str) -> Result<&'a Vec<Value>> {
+    value[name].as_array().with_context(|| format!("no {name}"))
+}
+
+fn is_in(site: &[usize], node: &Value) -> bool {
+    node.as_u64().is_some_and(|node| site.contains(&(node as usize)))
+}
+
+/// Six nodes that joined by code over the slow line, with all copies of a store in one site, and people who work in each.
+fn two_sites() -> TestCluster {
+    let mut options = ClusterOptions::nodes(3);
+    options.sites = vec!["berlin".to_owned(); 3];
+    options.namespaces = true;
+    options.more_answers = format!(
+        "[[users]]\nname = 'dora'\npassword = '{PASSWORD}'\n\
+         [[groups]]\nname = 'both'\naddress = 'both'\nmembers = ['bob', 'dora']\n"
+    );
+    let mut cluster = TestCluster::with(options).unwrap();
+    line(&cluster, far());
+    for site in ["hamburg", "hamburg", "berlin"] {
+        cluster.add(site).unwrap();
+    }
+    // somebody forgot to say where the last one stands
+    let set = ["cluster", "set-site", "6", "hamburg", "--yes"];
+    wait(PATIENCE, || cluster.node(2).json(set)).unwrap();
+    let store = wait(PATIENCE * 2, || settled(&cluster.status(1)?)).unwrap_or_else(|error| {
+        panic!("{error:#}\n{:#}\n{}", cluster.status(1).unwrap_or_default(), cluster.logs())
+    });
+    for user in HAMBURGERS {
+        cluster.move_mailbox(user, store).unwrap();
+    }
+    wait(PATIENCE, || {
+        let status = cluster.status(4)?;
+        let is_it = |one: &&Value| one["id"] == store;
+        let moved = list(&status, "stores")?.iter().find(is_it);
+        ensure!(moved.is_some_and(|one| one["mailboxes"] == 2), "{moved:?}");
+        Ok(())
+    })
+    .unwrap();
+    cluster
+}
+
+/// Whether each store has its copies in the site of its home; a store of Hamburg.
+fn settled(status: &Value) -> Result<u64> {
+    let voters = list(&status["domain_group"], "voters")?;
+    let of_berlin = voters.iter().filter(|node| is_in(&BERLIN, node)).count();
+    ensure!((voters.len(), of_berlin) == (5, 3), "voters: {voters:?}");
+    let mut far = None;
+    for store in list(status, "stores")? {
+        let site = if is_in(&BERLIN, &store["home"]) { BERLIN } else { HAMBURG };
+        let replicas = list(store, "replicas")?;
+        let good = |copy: &&Value| copy["voter"] == true && is_in(&site, &copy["node"]);
+        let good = replicas.iter().filter(good).count();
+        ensure!((good, replicas.len()) == (3, 3) && is_in(&site, &store["leader"]), "{store:#}");
+        far = far.or_else(|| store["id"].as_u64().filter(|_| site == HAMBURG));
+    }
+    far.context("no store is at home in Hamburg")
+}
+
+fn delivered(cluster: &TestCluster, node: usize, user: &str, id: &str) -> String {
+    let reply = cluster.deliver(node, user, id).unwrap();
+    assert!(reply.starts_with("250"), "{id} by node {node}: {reply}");
+    reply
+}
+
+/// Somebody signs on and gets a message, by a node of the site.
+fn signs_on_and_gets_mail(cluster: &TestCluster, node: usize, user: &str, id: &str) -> Duration {
+    let begin = Instant::now();
+    let mut imap = Endpoint::of(cluster, node).unwrap().imap(user, PATIENCE).unwrap();
+    delivered(cluster, node, user, id);
+    assert!(imap.message_ids("INBOX").unwrap().contains(&id.to_owned()));
+    begin.elapsed()
+}
+
+fn web(cluster: &TestCluster, node: usize) -> Web {
+    Endpoint::of(cluster, node).unwrap().web(PATIENCE).unwrap()
+}
+
+/// Settings are changed from both sites for a while, and the same node leads the directory all the time. Before that its group may
+/// still find out how far the sites are from each other: then a leader hands over.
+fn one_node_leads_the_directory(cluster: &TestCluster) {
+    let web = [web(cluster, 1), web(cluster, 4)];
+    wait(PATIENCE, || {
+        let (begin, leader) = (Instant::now(), cluster.leader(1, 0)?);
+        for turn in 0.. {
+            let (status, text) = web[turn % 2].set(SETTING, 100 + turn as u64)?;
+            ensure!(status == 200, "{status} {text}");
+            let now = cluster.leader(1, 0)?;
+            ensure!(now == leader && now.is_some(), "{now:?} leads after {leader:?}");
+            if begin.elapsed() >= STEADY {
+                break;
+            }
+        }
+        Ok(())
+    })
+    .unwrap();
+}
+
+/// The people of the other site are in the address book of each node.
+fn finds_everybody(cluster: &TestCluster, node: usize) {
+    let mut words = cluster.hosts.as_ref().unwrap().enter(node);
+    let search = "ldapsearch -LLL -x -b  -H ldaps://127.0.0.1 -w";
+    words.extend(search.split(' ').map(str::to_owned));
+    words.extend([PASSWORD, "-D", "bob@example.test", "(mail=*)", "mail"].map(str::to_owned));
+    let mut search = Command::new(&words[0]);
+    let output = search.args(&words[1..]).env("LDAPTLS_CACERT", cluster.node(node).ca()).output();
+    let text = String::from_utf8(output.unwrap().stdout).unwrap();
+    for user in [BERLINERS, HAMBURGERS].concat() {
+        assert!(text.contains(&format!("mail: {user}@example.test")), "node {node}: {text}");
+    }
+}
+
+/// What is only said, and refused, where the majority is not.
+fn hamburg_cannot_change_settings_and_says_so(cluster: &TestCluster) {
+    let hamburg = web(cluster, 4);
+    wait(PATIENCE, || {
+        let (status, text) = hamburg.set(SETTING, 7)?;
+        ensure!(status == 503 && text.contains("settings are read-only"), "{status} {text}");
+        Ok(())
+    })
+    .unwrap();
+    let output = cluster.node(6).command(["setting", "set", SETTING, "7"]).unwrap();
+    let said = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert!(!output.status.success() && said.contains("settings are read-only"), "{said}");
+    // the leader may have been on the other side: then the majority chooses one of its own first
+    wait(PATIENCE, || {
+        let (status, text) = web(cluster, 1).set(SETTING, 8)?;
+        ensure!(status == 200, "{status} {text}");
+        Ok(())
+    })
+    .unwrap();
+}
+
+#[test]
+fn two_sites_are_near_to_their_people_and_work_alone_while_the_line_is_cut() {
+    if let Err(reason) = netns::possible() {
+        eprintln!("left out: {reason}");
+        return;
+    }
+    let cluster = two_sites();
+    one_node_leads_the_directory(&cluster);
+    let options = LoadOptions {
+        mailboxes: [BERLINERS[0], HAMBURGERS[0]].map(str::to_owned).to_vec(),
+        flaggers: 0,
+        settings: 0,
+        rest: Duration::from_millis(100),
+        ..LoadOptions::default()
+    };
+    let load = Load::start(&cluster, options.clone()).unwrap();
+    load.wait_for(50, PATIENCE).unwrap();
+
+    // Whatever waits for the other site stands still now: nobody knows yet that the line is cut.
+    line(&cluster, Link::DARK);
+    for (node, user, id) in [(5, "dora", "near-dora"), (2, "bob", "near-bob")] {
+        let took = signs_on_and_gets_mail(&cluster, node, user, id);
+        assert!(took < Duration::from_secs(2), "{user} waited {took:?}");
+    }
+    hamburg_cannot_change_settings_and_says_so(&cluster);
+    (1..=6).for_each(|node| finds_everybody(&cluster, node));
+    for (node, user, id) in [(6, "bob", "to-berlin"), (3, "dora", "to-hamburg"), (4, "both", "all")]
+    {
+        let reply = delivered(&cluster, node, user, id);
+        assert!(reply.contains("waits"), "{reply}");
+    }
+    cluster.wait_for_inbox(5, "dora", &["near-dora", "all"]).unwrap();
+    cluster.wait_for_inbox(1, "bob", &["near-bob"]).unwrap();
+    let abroad = Endpoint::of(&cluster, 4).unwrap().imap("bob", PATIENCE).err().unwrap();
+    assert!(format!("{abroad:#}").contains("is out of reach: the line"), "{abroad:#}");
+    load.wait_for(100, PATIENCE).unwrap();
+
+    line(&cluster, far());
+    // nobody does anything
+    cluster.wait_for_inbox(2, "dora", &["near-dora", "all", "to-hamburg"]).unwrap();
+    cluster.wait_for_inbox(5, "bob", &["near-bob", "all", "to-berlin"]).unwrap();
+    wait(PATIENCE, || {
+        let shown = web(&cluster, 6).setting(SETTING)?;
+        ensure!(shown == 8, "Hamburg shows {shown}");
+        let (status, text) = web(&cluster, 5).set(SETTING, 8)?;
+        ensure!(status == 200, "{status} {text}");
+        let waits = cluster.node(6).json(["queue", "list"])?;
+        ensure!(waits.as_array().is_some_and(Vec::is_empty), "{waits:#}");
+        Ok(())
+    })
+    .unwrap();
+    let history = load.finish();
+    // every message is read, one after the other
+    line(&cluster, Link::default());
+    let (last, damaged) = last_views(&cluster, 1, &options.mailboxes).unwrap();
+    let verdict = judge(&history, &last, &damaged);
+    assert!(verdict.violations.is_empty() && verdict.acknowledged > 50, "{verdict:#?}");
+    cluster.wait_for_inbox(2, "dora", &["near-dora", "all", "to-hamburg"]).unwrap();
+    cluster.wait_for_inbox(5, "bob", &["near-bob", "all", "to-berlin"]).unwrap();
+}

@@ -1,0 +1,147 @@
+//! Tickets of a real domain controller at real nodes: shown twice, to several nodes, at the wrong time (attacks A26 and A27).
+
+use std::{
+    process::Stdio,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, Result, ensure};
+use posthouse_tests::{
+    cluster::{TestCluster, wait},
+    lab::AdLab,
+    node::{NodeOptions, TestNode},
+    wire::Lines,
+};
+
+const PATIENCE: Duration = Duration::from_secs(60);
+/// What a node says of a ticket that is good, and of nobody whom it knows.
+const TAKEN: &str = "nobody in the directory is";
+const REPLAY: &str = "the authenticator was used before";
+
+/// Makes tokens as a client does: with the same ticket, and a new authenticator each time.
+struct Client {
+    lab: AdLab,
+    runtime: tokio::runtime::Runtime,
+    ccache: String,
+}
+
+impl Client {
+    fn start() -> Result<Self> {
+        let lab = AdLab::start_blocking()?;
+        let runtime = tokio::runtime::Runtime::new()?;
+        let ccache = runtime.block_on(lab.kinit("alice"))?;
+        Ok(Self { lab, runtime, ccache })
+    }
+
+    /// A first message of GSS-SPNEGO, in base64.
+    fn token(&self) -> Result<String> {
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/gss-client.py");
+        let mut command = self.lab.exec("mail", "/usr/bin/python3");
+        command.args([script, "spnego", "imap@mail.example.test"]);
+        command.env("KRB5CCNAME", &self.ccache).stdin(Stdio::null());
+        let output = self.runtime.block_on(async { command.output().await })?;
+        let text = String::from_utf8(output.stdout)?;
+        Ok(text.lines().next().with_context(|| format!("{:?}", output.stderr))?.to_owned())
+    }
+}
+
+/// Shows a token to a node by IMAP; what the node's administrator reads about it, and how long the answer took.
+fn show(node: &TestNode, token: &str) -> Result<(String, Duration)> {
+    let mut imap = Lines::plain(node.port("imap"))?;
+    imap.line()?;
+    let began = Instant::now();
+    imap.send(format!("a AUTHENTICATE GSS-SPNEGO {token}\r\n").as_bytes())?;
+    let answer = imap.line()?;
+    let took = began.elapsed();
+    ensure!(answer.starts_with("a NO"), "{answer}");
+    let newest = node.json(["auth", "explain", "last", "--limit", "1"])?;
+    let newest = newest.get("items").unwrap_or(&newest);
+    Ok((newest[0]["reason"].as_str().context("no reason")?.to_owned(), took))
+}
+
+fn put_keytab(node: &TestNode, lab: &AdLab) -> Result<()> {
+    let keytab = lab.keytab.display().to_string();
+    let put = node.command(["auth", "put-keytab", &keytab])?;
+    ensure!(put.status.success(), "{put:?}");
+    Ok(())
+}
+
+#[test]
+fn an_authenticator_is_taken_once_by_three_nodes_together() {
+    let client = Client::start().unwrap();
+    let cluster = TestCluster::start(3).unwrap();
+    put_keytab(cluster.node(1), &client.lab).unwrap();
+    for number in 1..=3 {
+        wait(PATIENCE, || {
+            let entries = cluster.node(number).json(["auth", "keytab"])?;
+            ensure!(!entries["entries"].as_array().context("no list")?.is_empty());
+            Ok(())
+        })
+        .unwrap();
+    }
+    // The same node, and the others; whoever has taken it.
+    for taker in 1..=3 {
+        let token = client.token().unwrap();
+        let (reason, _) = show(cluster.node(taker), &token).unwrap();
+        assert!(reason.starts_with(TAKEN), "node {taker}: {reason}");
+        for number in 1..=3 {
+            let (reason, _) = show(cluster.node(number), &token).unwrap();
+            assert_eq!(reason, REPLAY, "node {taker} had it, shown to node {number}");
+        }
+    }
+    // What it costs: the answer to a new authenticator waits for a majority, that to a known one does not.
+    let mut new: Vec<_> = (0..9).map(|_| client.token().unwrap()).collect();
+    let mut took: Vec<_> =
+        new.iter().map(|token| show(cluster.node(2), token).unwrap().1).collect();
+    took.sort();
+    let mut known: Vec<_> =
+        new.drain(..).map(|token| show(cluster.node(3), &token).unwrap().1).collect();
+    known.sort();
+    println!("a new authenticator: {:?}, a known one on another node: {:?}", took[4], known[4]);
+
+    // A node without the others takes tickets, says so, and tells them later.
+    cluster.cut(&[3]);
+    wait(PATIENCE, || {
+        let status = cluster.node(3).json(["cluster", "status"]);
+        let refused =
+            cluster.node(3).command(["setting", "set", "sources.interval_seconds", "31"])?;
+        let said = String::from_utf8_lossy(&refused.stderr).into_owned();
+        ensure!(said.contains("read-only"), "node 3 still has a majority: {said} {status:?}");
+        Ok(())
+    })
+    .unwrap();
+    let token = client.token().unwrap();
+    let (reason, took) = show(cluster.node(3), &token).unwrap();
+    assert!(reason.starts_with(TAKEN), "{reason}");
+    assert!(took < Duration::from_secs(5), "{took:?}");
+    cluster.node(3).wait_for_log(&["known on this node only"]).unwrap();
+    assert_eq!(show(cluster.node(3), &token).unwrap().0, REPLAY);
+    cluster.heal().unwrap();
+    cluster
+        .node(3)
+        .wait_for_log(&["other nodes know of used Kerberos authenticators again"])
+        .unwrap();
+    assert_eq!(show(cluster.node(1), &token).unwrap().0, REPLAY);
+}
+
+#[test]
+fn a_ticket_is_good_in_its_time_only() {
+    let client = Client::start().unwrap();
+    for (jump, says) in [
+        ("+0s", TAKEN),
+        ("+3m", TAKEN),
+        ("+10m", "the clocks differ too much"),
+        ("-10m", "the ticket is not valid now"),
+        ("+11h", "the ticket is not valid now"),
+    ] {
+        let node = TestNode::with(NodeOptions {
+            wrapper: vec!["faketime".into(), "-f".into(), jump.into()],
+            environment: vec![("DONT_FAKE_MONOTONIC".into(), "1".into())],
+            ..NodeOptions::default()
+        })
+        .unwrap();
+        put_keytab(&node, &client.lab).unwrap();
+        let (reason, _) = show(&node, &client.token().unwrap()).unwrap();
+        assert!(reason.starts_with(says), "{jump}: {reason}");
+    }
+}

@@ -1,0 +1,108 @@
+//! Updates of the nodes of a cluster, one after the other. Their machines are played: `make image-test` has real ones.
+
+use std::{fs, path::Path, time::Duration};
+
+use anyhow::{Result, ensure};
+use posthouse_tests::{
+    cluster::{ClusterOptions, TestCluster, wait},
+    machine::FakeMachine,
+    node::TestNode,
+};
+use serde_json::{Value, json};
+
+const PATIENCE: Duration = Duration::from_secs(120);
+
+/// An update that takes several parts and pieces.
+fn update(folder: &Path, version: &str) -> (String, Vec<u8>) {
+    let mut content = format!("{version}\n").into_bytes();
+    content.extend((0..2_500_000_u32).map(|number| (number % 251) as u8));
+    let path = folder.join(format!("{version}.update"));
+    fs::write(&path, &content).unwrap();
+    (path.display().to_string(), content)
+}
+
+fn refused(node: &TestNode, words: &[&str]) -> String {
+    let output = node.command(words).unwrap();
+    assert!(!output.status.success(), "{words:?}: {output:?}");
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+fn round(cluster: &TestCluster, node: usize) -> Result<Value> {
+    Ok(cluster.node(node).json(["update", "cluster", "status"])?["round"].clone())
+}
+
+/// Does what a machine does when its node wants it to start again.
+fn boot(cluster: &mut TestCluster, machine: &FakeMachine, node: usize) {
+    machine.wait_for_restart(PATIENCE).unwrap_or_else(|error| {
+        panic!("node {node}: {error}\n{:#}", round(cluster, 1).unwrap_or_default())
+    });
+    cluster.stop(node).unwrap();
+    machine.boot();
+    cluster.restart(node).unwrap();
+}
+
+#[test]
+fn nodes_are_updated_one_after_the_other_and_the_first_failure_ends_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let machines: Vec<_> = (1..=3)
+        .map(|number| FakeMachine::start(folder.path(), &format!("m{number}"), "1.0.0").unwrap())
+        .collect();
+    let wrappers = machines.iter().map(FakeMachine::wrapper).collect();
+    let options = ClusterOptions { wrappers, ..ClusterOptions::nodes(3) };
+    let mut cluster = TestCluster::with(options).unwrap();
+    let versions = || machines.iter().map(|machine| machine.state().running).collect::<Vec<_>>();
+
+    let nonsense = folder.path().join("nonsense");
+    fs::write(&nonsense, "nonsense").unwrap();
+    let start = ["update", "cluster", "start"];
+    let told = refused(cluster.node(1), &[&start[..], &[nonsense.to_str().unwrap()]].concat());
+    assert!(told.contains("not an update"), "{told}");
+
+    // node 2 is the first, and does not like it
+    let (bad, _) = update(folder.path(), "1.1.0");
+    machines[1].refuse("1.1.0");
+    cluster.node(1).json([&start[..], &[&bad]].concat()).unwrap();
+    boot(&mut cluster, &machines[1], 2);
+    let stopped = wait(PATIENCE, || {
+        let round = round(&cluster, 3)?;
+        ensure!(round["state"] == "stopped", "{round:#}");
+        Ok(round)
+    });
+    let stopped = stopped.unwrap();
+    assert!(stopped["note"].as_str().unwrap().contains("it is bad"), "{stopped:#}");
+    assert_eq!(versions(), ["1.0.0"; 3]);
+    assert!(machines[2].state().content.is_empty(), "node 3 was not to be touched");
+
+    // the next one is good: the node that leads is the last, and finds its way after its own start
+    let (good, content) = update(folder.path(), "1.2.0");
+    cluster.node(1).json([&start[..], &[&good]].concat()).unwrap();
+    for node in [2, 3, 1] {
+        boot(&mut cluster, &machines[node - 1], node);
+    }
+    wait(PATIENCE, || {
+        let round = round(&cluster, 2)?;
+        ensure!(round["state"] == "done" && round["done"] == json!([2, 3, 1]), "{round:#}");
+        Ok(())
+    })
+    .unwrap();
+    assert_eq!(versions(), ["1.2.0"; 3]);
+    assert!(machines.iter().all(|machine| machine.state().content == content));
+}
+
+#[test]
+fn a_node_that_is_no_appliance_says_how_it_is_updated() {
+    let node = TestNode::start().unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let (path, _) = update(folder.path(), "2.0.0");
+    for words in [
+        &["update", "install", &path][..],
+        &["update", "revert"],
+        &["update", "cluster", "start", &path],
+    ] {
+        let told = refused(&node, words);
+        assert!(told.contains("restart the service"), "{words:?}: {told}");
+    }
+    let status = node.json(["update", "cluster", "status"]).unwrap();
+    assert_eq!(status["nodes"][0]["appliance"], false);
+    assert!(status["nodes"][0]["note"].as_str().unwrap().contains("restart the service"));
+}
