@@ -26,9 +26,8 @@ fn number(bytes: &[u8]) -> u64 {
     u64::from_le_bytes(bytes[..8].try_into().unwrap())
 }
 
-/// Not a test by itself: the process that the others start and that dies.
-#[test]
-fn child() {
+/// Each test starts itself again as the child that dies. In that child, this function does not return.
+fn run_if_child() {
     let Some(folder) = std::env::var_os(CHILD) else { return };
     let folder = Path::new(&folder);
     let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -49,11 +48,12 @@ fn child() {
         }
         node.shutdown().await.unwrap();
     });
+    std::process::exit(0);
 }
 
 fn live(folder: &Path, life: u64, fail_point: &str) -> std::process::Child {
     Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "child", "--nocapture"])
+        .args(["--exact", std::thread::current().name().unwrap(), "--nocapture"])
         .env(CHILD, folder)
         .env(LIFE, life.to_string())
         .env(failpoint::VARIABLE, fail_point)
@@ -89,6 +89,7 @@ fn check(folder: &Path, what: &str) {
 
 #[test]
 fn nothing_acknowledged_is_lost_or_doubled_at_any_fail_point() {
+    run_if_child();
     for point in failpoint::POINTS {
         let folder = tempfile::tempdir().unwrap();
         for visit in [1, 3] {
@@ -102,6 +103,7 @@ fn nothing_acknowledged_is_lost_or_doubled_at_any_fail_point() {
 
 #[test]
 fn nothing_acknowledged_is_lost_or_doubled_when_killed_at_random() {
+    run_if_child();
     let folder = tempfile::tempdir().unwrap();
     for round in 0..5u64 {
         let mut child = live(folder.path(), round, "");

@@ -24,14 +24,9 @@ const ITEMS: u64 = 100_000;
 /// Between two comparisons with the model.
 const CHECK_EVERY: u32 = 20;
 
-/// The child of the tests below; alone it does nothing.
-#[test]
-fn writer_process() {
-    writer::run_if_child();
-}
-
 #[test]
 fn nothing_acknowledged_is_lost_or_doubled_when_the_process_is_killed() {
+    writer::run_if_child();
     let folder = tempfile::tempdir().unwrap();
     let mut model = Model::default();
     let mut known = Known::default();
@@ -53,6 +48,7 @@ fn nothing_acknowledged_is_lost_or_doubled_when_the_process_is_killed() {
 
 #[test]
 fn nothing_acknowledged_is_lost_or_doubled_at_any_fail_point() {
+    writer::run_if_child();
     let folder = tempfile::tempdir().unwrap();
     let mut model = Model::default();
     let mut known = Known::default();
@@ -73,10 +69,11 @@ fn nothing_acknowledged_is_lost_or_doubled_at_any_fail_point() {
 
 #[test]
 fn a_killed_store_with_100_000_items_opens_in_under_two_seconds() {
+    writer::run_if_child();
     let folder = tempfile::tempdir().unwrap();
     let filled = Instant::now();
     let variables = [(FILL, ITEMS.to_string())];
-    let (mut child, lines) = writer::spawn("writer_process", folder.path(), &variables);
+    let (mut child, lines) = writer::spawn(folder.path(), &variables);
     lines.until_ready();
     child.kill().unwrap();
     child.wait().unwrap();
@@ -108,7 +105,7 @@ fn run(folder: &Path, model: &mut Model, point: Option<String>, life: Duration) 
         vec![(PENDING, model.pending_text()), (NEXT, model.next.max(1).to_string())];
     let armed = point.is_some();
     variables.extend(point.map(|point| (failpoint::VARIABLE, point)));
-    let (mut child, lines) = writer::spawn("writer_process", folder, &variables);
+    let (mut child, lines) = writer::spawn(folder, &variables);
     if !armed {
         model.hear(lines.until_ready());
     }

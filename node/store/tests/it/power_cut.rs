@@ -24,14 +24,9 @@ const CUTS: u32 = 10;
 /// File systems.
 const ROUNDS: u32 = 5;
 
-/// The child of the tests below; alone it does nothing.
-#[test]
-fn writer_process() {
-    writer::run_if_child();
-}
-
 #[test]
 fn nothing_acknowledged_is_lost_when_the_power_goes() {
+    writer::run_if_child();
     let started = Instant::now();
     let (mut cuts, mut acknowledged) = (0, 0);
     for _ in 0..ROUNDS {
@@ -49,6 +44,7 @@ fn nothing_acknowledged_is_lost_when_the_power_goes() {
 
 #[test]
 fn a_missing_sync_of_the_log_or_of_the_body_log_is_found_out() {
+    writer::run_if_child();
     for unsynced in [".segment", ".bodies"] {
         let mut machine = Machine::start(Some(unsynced));
         let lost = (0..CUTS).find_map(|_| {
@@ -79,7 +75,7 @@ impl Machine {
             .expect("mounting the image needs root and loop devices");
         let mut variables = vec![(NEXT, "1".to_owned()), (PAUSE, "2".to_owned())];
         variables.extend(unsynced.map(|text| (disk::NO_SYNC, text.to_owned())));
-        let (child, lines) = writer::spawn("writer_process", &mount.0, &variables);
+        let (child, lines) = writer::spawn(&mount.0, &variables);
         let mut model = Model::default();
         model.hear(lines.until_ready());
         Self { child, lines, model, _mount: mount, folder, cuts: 0 }

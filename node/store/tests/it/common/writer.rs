@@ -42,12 +42,13 @@ fn say(line: &str) {
     let _ = out.flush();
 }
 
-/// Runs the child's part if this process is one.
+/// Every test that calls [`spawn`] calls this first. In the child process it does not return.
 pub(crate) fn run_if_child() {
     let Some(folder) = std::env::var_os(FOLDER) else { return };
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     runtime.block_on(work(Path::new(&folder)));
+    std::process::exit(0);
 }
 
 async fn work(folder: &Path) {
@@ -128,10 +129,11 @@ async fn act(store: &Store, op: Op) -> u32 {
     uid
 }
 
-/// Starts a child that works in `folder`, as the test called `test` of this binary.
-pub(crate) fn spawn(test: &str, folder: &Path, variables: &[(&str, String)]) -> (Child, Lines) {
+/// Starts a child that works in `folder`, by running the current test again.
+pub(crate) fn spawn(folder: &Path, variables: &[(&str, String)]) -> (Child, Lines) {
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args([test, "--exact", "--nocapture", "--test-threads=1"]);
+    let test = std::thread::current();
+    command.args([test.name().unwrap(), "--exact", "--nocapture", "--test-threads=1"]);
     command.env(FOLDER, folder).stdout(Stdio::piped()).stderr(Stdio::piped());
     command.envs(variables.iter().map(|(name, value)| (name, value)));
     let mut child = command.spawn().unwrap();
