@@ -22,11 +22,15 @@ pub const PASSWORD: &str = "Correct-Horse-9-Battery";
 /// Users of a [`TestNode`]: `admin` is a full administrator.
 pub const USERS: &[&str] = &["admin", "anna", "bob", "chen"];
 
-/// The program under test, built beside the test, or beside the program that tests it.
+/// The server binary under test. `tests/tools/build-server` builds it from the current tree, and nextest runs that script before
+/// the system tests.
+///
+/// # Panics
+///
+/// Panics if `POSTHOUSE_BINARY` is not set, because a binary found by other means may be out of date.
 pub fn program() -> PathBuf {
-    let exe = std::env::current_exe().unwrap_or_default();
-    let mut places = exe.ancestors().skip(1).take(2).map(|folder| folder.join("posthouse"));
-    places.find(|program| program.is_file()).unwrap_or_else(|| PathBuf::from("posthouse"))
+    let path = std::env::var_os("POSTHOUSE_BINARY");
+    path.expect("POSTHOUSE_BINARY is not set: run system tests with `cargo nextest run`").into()
 }
 
 /// How to start a node.
@@ -122,7 +126,6 @@ impl TestNode {
         ensure!(self.child.is_none(), "the node runs already");
         let _ = fs::remove_file(self.data.join("addresses.json"));
         let program = program();
-        ensure!(program.exists(), "{} is not built: cargo build -p posthouse", program.display());
         let mut words = [self.options.enter.clone(), self.options.wrapper.clone()].concat();
         words.push(program.display().to_string());
         let mut command = Command::new(&words[0]);
