@@ -1,7 +1,5 @@
 //! Who moved or deleted.
 
-use std::time::Instant;
-
 use super::*;
 use crate::{Action, Trace, TrailQuestion};
 
@@ -86,30 +84,4 @@ fn a_trail_has_the_last_lines_only_and_goes_with_its_mailbox() {
     bench.done(Request::DiscardMailbox { mailbox: ADA });
     bench.sweep_all();
     assert_eq!(["trail", "items", "bodies", "properties"].map(|table| bench.rows(table)), [0; 4]);
-}
-
-#[test]
-#[ignore = "measures: --run-ignored only --no-capture"]
-fn what_the_trail_and_the_bin_cost() {
-    let mut bench = Bench::with_ada();
-    bench.fill("INBOX", &letters(Request::MAX_CHANGED));
-    let mut best = [f64::MAX; 2];
-    for round in 0..6 {
-        let (from, to) = [("INBOX", "Trash"), ("Trash", "INBOX")][round % 2];
-        let request = bench.move_all(from, to);
-        let started = Instant::now();
-        bench.done(if round % 2 == 0 { request } else { acted(MONTH, request) });
-        best[round % 2] = best[round % 2].min(started.elapsed().as_secs_f64());
-    }
-    println!("move of 20,000: {best:.3?} s, {:.2} times as long with the trail", best[1] / best[0]);
-    let copy = bench.copy();
-    for with_bin in [false, true] {
-        bench = bench.go_back(&copy);
-        let request = bench.removal("INBOX", &(1..200_000).collect::<Vec<_>>());
-        let started = Instant::now();
-        bench.done(if with_bin { acted(MONTH, request) } else { request });
-        best[usize::from(with_bin)] = started.elapsed().as_secs_f64();
-    }
-    println!("removal: {best:.3?} s, {:.2} times as long with bin and trail", best[1] / best[0]);
-    assert_eq!(bench.rows("items"), 20_000);
 }
