@@ -127,8 +127,51 @@ impl Space {
         Self::NotSwitched,
     ];
 
-    /// How it is called in the database and in the audit log.
-    pub const fn name(self) -> &'static str {
+    /// The value of the `space` column in the database. It must never change, because stored documents are found by it.
+    pub const fn key(self) -> &'static str {
+        match self {
+            Self::Credential => "credential",
+            Self::SourceOptions => "source options",
+            Self::LeaverPolicy => "leaver policy",
+            Self::Template => "template",
+            Self::Machine => "machine account",
+            Self::AccessRule => "access rule",
+            Self::Proxy => "proxy right",
+            Self::MailLimits => "mail limit",
+            Self::Succession => "removal",
+            Self::SendAs => "right to send as a group",
+            Self::FromSource => "mail rule of the directory",
+            Self::Writers => "rule who may write",
+            Self::Relay => "relay host",
+            Self::Elsewhere => "server for other recipients",
+            Self::SenderList => "list of senders",
+            Self::MailRules => "list of mail rules",
+            Self::Script => "mail script",
+            Self::Networks => "group of networks",
+            Self::Times => "group of times",
+            Self::Pickup => "server where mail waits",
+            Self::Share => "shared folder",
+            Self::RoomStore => "store of a room",
+            Self::Deputy => "deputy",
+            Self::Subscription => "subscription",
+            Self::Booking => "rule for booking",
+            Self::Publication => "published calendar",
+            Self::Identity => "signature",
+            Self::Preferences => "preference",
+            Self::Appearance => "look of the pages",
+            Self::Keeping => "rule for keeping mail",
+            Self::KeptMailbox => "kept mailbox",
+            Self::Archive => "rule of the archive",
+            Self::Hold => "hold",
+            Self::ArchiveRight => "right to search the archive",
+            Self::BackupPlan => "plan for backups",
+            Self::Migration => "move from elsewhere",
+            Self::NotSwitched => "way of mail to the old server",
+        }
+    }
+
+    /// The noun for a document of this space in the audit log and in error messages. Nothing is looked up by it.
+    pub const fn label(self) -> &'static str {
         match self {
             Self::Credential => "credential",
             Self::SourceOptions => "source options",
@@ -204,9 +247,9 @@ impl Space {
         }
     }
 
-    /// The space of that name.
-    pub(crate) fn named(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|space| space.name() == name)
+    /// Returns the space that has this database key.
+    pub(crate) fn from_key(key: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|space| space.key() == key)
     }
 
     /// Whether keys begin with an account's id, so that the document goes when the account goes.

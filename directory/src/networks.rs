@@ -129,7 +129,7 @@ impl Directory {
         });
         settings
             .chain(groups)
-            .chain(rules.map(|space| format!("one or more: {}", space.name())))
+            .chain(rules.map(|space| format!("one or more: {}", space.label())))
             .collect()
     }
 }

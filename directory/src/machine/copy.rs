@@ -102,9 +102,9 @@ fn remove_nodes(db: &Transaction<'_>, at: Timestamp) -> Result<(), MachineError>
 /// Says of all mailboxes that they are in `store`.
 fn take_mailboxes(db: &Transaction<'_>, store: StoreId) -> Result<(), MachineError> {
     let rooms = "update document set value = ? where space = ?";
-    db.execute(rooms, params![store.0.to_string(), Space::RoomStore.name()])?;
+    db.execute(rooms, params![store.0.to_string(), Space::RoomStore.key()])?;
     let kept = "update document set value = ? where space = ? and length(key) > 16";
-    db.execute(kept, params![store.0.to_string(), Space::KeptMailbox.name()])?;
+    db.execute(kept, params![store.0.to_string(), Space::KeptMailbox.key()])?;
     for id in rows::ids(db, "select id from account where kind = 1 order by id", [])? {
         if let Some(mut account) = rows::account(db, id)?
             && let Kind::User(user) = &mut account.kind

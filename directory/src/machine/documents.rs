@@ -24,9 +24,10 @@ impl Step<'_> {
         key: Vec<u8>,
         value: Option<String>,
     ) -> Res<()> {
-        let name = space.name();
+        let label = space.label();
         if key.len() > MAX_KEY || value.as_ref().is_some_and(|text| text.len() > MAX_TEXT) {
-            let text = format!("a {name} has a key of at most {MAX_KEY} bytes and at most 256 KiB");
+            let text =
+                format!("a {label} has a key of at most {MAX_KEY} bytes and at most 256 KiB");
             return Err(ChangeRefusal::Invalid(text).into());
         }
         let present = self.has_document(space, &key)?;
@@ -37,15 +38,15 @@ impl Step<'_> {
                 }
                 let sql = "insert into document (space, key, value) values (?, ?, ?)
                            on conflict (space, key) do update set value = excluded.value";
-                self.db.prepare_cached(sql)?.execute(params![name, key, text])?;
+                self.db.prepare_cached(sql)?.execute(params![space.key(), key, text])?;
                 let whose = self.whose(space, &key)?;
-                self.say(format!("{} a {name}{whose}", if present { "changed" } else { "added" }));
+                self.say(format!("{} a {label}{whose}", if present { "changed" } else { "added" }));
             }
             None if present => {
                 let sql = "delete from document where space = ? and key = ?";
-                self.db.prepare_cached(sql)?.execute(params![name, key])?;
+                self.db.prepare_cached(sql)?.execute(params![space.key(), key])?;
                 let whose = self.whose(space, &key)?;
-                self.say(format!("removed a {name}{whose}"));
+                self.say(format!("removed a {label}{whose}"));
                 if let (Space::KeptMailbox, Ok(id)) = (space, uuid::Uuid::from_slice(&key)) {
                     self.forget_kept(AccountId(id))?;
                 }
@@ -71,7 +72,7 @@ impl Step<'_> {
         let found = self
             .db
             .prepare_cached(sql)?
-            .query_row(params![space.name(), key], |_| Ok(()))
+            .query_row(params![space.key(), key], |_| Ok(()))
             .optional()?;
         Ok(found.is_some())
     }
@@ -79,7 +80,7 @@ impl Step<'_> {
     fn check_room(&self, space: Space) -> Res<()> {
         let sql = "select number from document_count where space = ?";
         let number: Option<i64> =
-            self.db.prepare_cached(sql)?.query_row([space.name()], |row| row.get(0)).optional()?;
+            self.db.prepare_cached(sql)?.query_row([space.key()], |row| row.get(0)).optional()?;
         if number.unwrap_or(0) >= MAX_PER_SPACE {
             let text = format!("there are {MAX_PER_SPACE} documents of this kind already");
             return Err(ChangeRefusal::Invalid(text).into());
@@ -96,11 +97,11 @@ impl Step<'_> {
             let keys: Vec<Vec<u8>> = self
                 .db
                 .prepare_cached(sql)?
-                .query_map(params![space.name(), id, end], |row| row.get(0))?
+                .query_map(params![space.key(), id, end], |row| row.get(0))?
                 .collect::<rusqlite::Result<_>>()?;
             for key in keys {
                 let sql = "delete from document where space = ? and key = ?";
-                self.db.prepare_cached(sql)?.execute(params![space.name(), key])?;
+                self.db.prepare_cached(sql)?.execute(params![space.key(), key])?;
                 self.effect.documents.insert((space, key));
             }
         }

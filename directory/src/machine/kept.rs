@@ -16,7 +16,7 @@ impl Step<'_> {
     /// The store of a kept mailbox; `None` if there is none of this id.
     pub(super) fn kept_store(&self, id: AccountId) -> Res<Option<StoreId>> {
         let sql = "select value from document where space = ? and key = ?";
-        let key = params![SPACE.name(), store_key(id)];
+        let key = params![SPACE.key(), store_key(id)];
         let noted: Option<String> =
             self.db.prepare_cached(sql)?.query_row(key, |row| row.get(0)).optional()?;
         Ok(noted.and_then(|store| store.parse().ok()).map(StoreId))
@@ -27,7 +27,7 @@ impl Step<'_> {
         let sql = "insert into document (space, key, value) values (?, ?, ?)
                    on conflict (space, key) do update set value = excluded.value";
         let key = store_key(id);
-        self.db.prepare_cached(sql)?.execute(params![SPACE.name(), key, store.0.to_string()])?;
+        self.db.prepare_cached(sql)?.execute(params![SPACE.key(), key, store.0.to_string()])?;
         self.effect.documents.insert((SPACE, key));
         Ok(())
     }
@@ -54,7 +54,7 @@ impl Step<'_> {
     pub(super) fn kept_in(&self, store: StoreId) -> Res<Vec<AccountId>> {
         let sql = "select substr(key, 1, 16) from document
                    where space = ? and length(key) > 16 and value = ? order by key";
-        Ok(rows::ids(self.db, sql, params![SPACE.name(), store.0.to_string()])?)
+        Ok(rows::ids(self.db, sql, params![SPACE.key(), store.0.to_string()])?)
     }
 
     /// A store is lost. Its kept mailboxes are where a move has left something of them, or nowhere.

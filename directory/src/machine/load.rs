@@ -21,7 +21,7 @@ pub(super) fn index(db: &Connection) -> Result<Index> {
     let mut found = statement.query([])?;
     while let Some(row) = found.next()? {
         let name: String = row.get(0)?;
-        let space = crate::Space::named(&name).ok_or_else(|| {
+        let space = crate::Space::from_key(&name).ok_or_else(|| {
             MachineError::Corrupt(format!("documents of the unknown space {name}"))
         })?;
         index.put_document(space, row.get(1)?, Some(row.get(2)?));
@@ -128,7 +128,7 @@ fn follow_parts(db: &Connection, live: &Live, effect: &Effect) -> Result<()> {
         let sql = "select value from document where space = ? and key = ?";
         let text: Option<String> = db
             .prepare_cached(sql)?
-            .query_row(params![space.name(), key], |row| row.get(0))
+            .query_row(params![space.key(), key], |row| row.get(0))
             .optional()?;
         documents.push((*space, key.clone(), text));
     }

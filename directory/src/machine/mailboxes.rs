@@ -146,7 +146,7 @@ impl Step<'_> {
             Kind::User(user) => Ok(store_of(user.store)),
             Kind::Resource(_) if facts::level(self.db)? >= Space::RoomStore.level() => {
                 let sql = "select value from document where space = ? and key = ?";
-                let key = params![Space::RoomStore.name(), account.id.0.as_bytes()];
+                let key = params![Space::RoomStore.key(), account.id.0.as_bytes()];
                 let noted: Option<String> =
                     self.db.prepare_cached(sql)?.query_row(key, |row| row.get(0)).optional()?;
                 Ok(room_store(noted.as_deref(), &rows::all(self.db, "store")?))
