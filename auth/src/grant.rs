@@ -12,7 +12,7 @@ use crate::{
 /// Number of times that all sessions of an account were ended: those that were begun under another number are over.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Epoch {
+pub struct Epoch {
     pub(crate) epoch: u64,
 }
 

@@ -76,3 +76,17 @@ pub use tls::{
     ClientChain, Misfit, Obstacle, PemPair, Presented, ServerTls, TlsError, TlsFacts, key_kind,
 };
 pub use vault::seed_vault;
+
+/// Stored types that are exported only for the golden-file tests.
+#[doc(hidden)]
+pub mod stored {
+    pub use crate::{
+        decide::acting::Kept as Proxy,
+        grant::Epoch as SessionEpoch,
+        prove::{
+            app_password::Document as AppPassword, ntlm::local::NtHash,
+            scram::keys::Kept as ScramKeys, second_factor::Document as Totp,
+        },
+        remember::password_record::Record as PasswordRecord,
+    };
+}

@@ -50,7 +50,7 @@ pub(crate) const PROXY_SERVICES: &[Service] =
 /// a limited right is none, not an unlimited one.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-struct Kept {
+pub struct Kept {
     networks: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     limited: Option<ProxyGrant>,

@@ -46,8 +46,9 @@ pub const APP_PASSWORD_SERVICES: &[Service] = &[
     Service::Jmap,
 ];
 
+/// The stored form of an app password.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Document {
+pub struct Document {
     kind: Kind,
     name: String,
     verifier: String,

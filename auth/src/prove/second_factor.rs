@@ -39,8 +39,9 @@ const PATIENCE: Duration = Duration::from_secs(2);
 const ALPHABET32: &[u8; 32] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 const RECOVERY_ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 
+/// The stored form of a TOTP secret and its recovery codes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Document {
+pub struct Document {
     /// Sealed, in base64.
     secret: String,
     /// It counts once a code has proven that the telephone has it.

@@ -19,7 +19,7 @@ const DAY: u64 = 24 * 3_600;
 /// The credential.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-struct Record {
+pub struct Record {
     /// Names the verifier of the password that it is about: with another one, only `former` counts.
     verifier: String,
     /// When the password was set, in milliseconds.

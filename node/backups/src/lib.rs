@@ -35,6 +35,12 @@ pub use runner::{Runner, Starter};
 pub use timetable::Timetable;
 pub use views::{Job, PlanInput, PlanView, Progress, RehearsalReport, RunReport, Trouble};
 
+/// Stored types that are exported only for the golden-file tests.
+#[doc(hidden)]
+pub mod stored {
+    pub use crate::plans::Plan;
+}
+
 /// Work that is not for the threads that serve.
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,

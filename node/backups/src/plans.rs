@@ -31,7 +31,7 @@ const SECRET: &str = "backup place";
 
 /// A plan as the directory has it.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Plan {
+pub struct Plan {
     pub(crate) id: Uuid,
     pub(crate) name: String,
     pub(crate) location: Location,

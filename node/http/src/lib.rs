@@ -39,8 +39,8 @@ pub use context::{
     ClusterNode, ClusterNodeState, ClusterOrder, ClusterOutcome, ClusterPlan, ClusterReplica,
     ClusterResult, ClusterStatus, ClusterStore, Context, Correction, DnsRecordView,
     DomainGroupView, InstalledRelease, InviteState, InviteView, LastBackup, LogLine, LogLines,
-    LogSearch, MailControl, MailCount, MailReport, MessageEvent, MessageList, MessageReason,
-    MessageSearch, MoveState, MoveView, NewInvite, NoBackups, NoCluster, NoMail, NoUpdates,
+    LogSearch, MailControl, MailCount, MailReport, MembershipChange, MessageEvent, MessageList, MessageReason,
+    MessageSearch, MoveState, MoveView, NewInvite, NoBackups, NoCluster, NoMail, NoUpdates, PeerHealth,
     NodeUpdate, OfferedUpdate, PlannedAction, RelayTest, RoundState, SilentPort, SourceControl,
     SourceEntryPreview, SourceFieldPreview, SourceFinding, SourcePreview, SourcePreviewEntry,
     SourceReport, UpdateControl, UpdateRound, UpdateStatus, WaitingNode, WantedBackup,
@@ -55,6 +55,12 @@ pub use redirect::redirect_to_https;
 pub use serve::{ConnectionLimits, ServeOptions, serve};
 pub use token::LocalToken;
 pub use webmail::with_jmap;
+
+/// Stored types that are exported only for the golden-file tests.
+#[doc(hidden)]
+pub mod stored {
+    pub use crate::api::templates::Template;
+}
 
 use std::sync::Arc;
 

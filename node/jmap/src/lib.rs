@@ -14,3 +14,9 @@ pub use mail::Web;
 #[doc(hidden)]
 pub use mail::fuzz as fuzz_message;
 pub use serve::{Client, Context, Shared, methods, router};
+
+/// Stored types that are exported only for the golden-file tests.
+#[doc(hidden)]
+pub mod stored {
+    pub use crate::sending::sieve::Kept as SieveScript;
+}

@@ -35,3 +35,9 @@ pub use origin::{Origin, Security, SignOn};
 pub use plan::{Person, Plan, Settings, Stage, State, stage};
 pub use progress::{Activity, Amount, FolderLine, Job, Progress, Remark, Report};
 pub use runner::Runner;
+
+/// Stored types that are exported only for the golden-file tests.
+#[doc(hidden)]
+pub mod stored {
+    pub use crate::plan::{KeptPerson, KeptPlan};
+}

@@ -114,8 +114,10 @@ pub struct Person {
 
 /// A plan as the directory has it. Key: its id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct KeptPlan {
+pub struct KeptPlan {
+    /// The settings of the migration.
     pub settings: Settings,
+    /// The state of the migration.
     pub state: State,
     /// Sealed, one for each origin; empty where there is none.
     pub passwords: Vec<Vec<u8>>,
@@ -125,13 +127,15 @@ pub(crate) struct KeptPlan {
 
 /// A person as the directory has them. Key: plan, then account.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct KeptPerson {
+pub struct KeptPerson {
+    /// The user name on the source server.
     pub login: String,
     /// Sealed; empty: none.
     pub password: Vec<u8>,
     /// The servers that it was entered for: it goes to no other.
     #[serde(default)]
     pub password_for: Vec<String>,
+    /// The progress of the cutover for this user.
     pub stage: Stage,
     /// Since when, in milliseconds.
     pub since: u64,

@@ -11,7 +11,7 @@ pub(crate) const VERSION: u8 = 1;
 
 /// A changing call as it is agreed on.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Command {
+pub struct Command {
     /// The call; its messages are empty.
     pub call: Call,
     /// Its messages, in order.
@@ -20,7 +20,7 @@ pub(crate) struct Command {
 
 /// A message of a command. Found out by the proposer, so that every replica has the same.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct NewBody {
+pub struct NewBody {
     /// Its name.
     pub hash: BodyHash,
     /// Its length in bytes.

@@ -61,3 +61,9 @@ pub use submissions::*;
 pub use trail::*;
 pub use usual::{PUBLIC_FOLDERS, USUAL_FOLDERS};
 pub use words::{Field, Words};
+
+/// Stored types that are exported only for the golden-file tests.
+#[doc(hidden)]
+pub mod stored {
+    pub use crate::command::{Command, NewBody};
+}

@@ -14,7 +14,7 @@ use crate::{
 /// The credential.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-struct NtHash {
+pub struct NtHash {
     /// MD4 of the password in UTF-16, sealed for its account; base64.
     sealed: String,
     /// Names the verifier of the password: with another one, the hash counts no longer.

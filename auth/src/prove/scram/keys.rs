@@ -30,7 +30,7 @@ pub(crate) const SALT_LEN: usize = 16;
 /// As it stands in the document.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-struct Kept {
+pub struct Kept {
     salt: String,
     iterations: u32,
     /// StoredKey and ServerKey.

@@ -58,7 +58,7 @@ mod sharing;
 mod sources;
 mod start;
 mod status;
-mod templates;
+pub(crate) mod templates;
 mod times;
 mod tls;
 mod updates;

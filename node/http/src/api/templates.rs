@@ -17,7 +17,7 @@ const MAX_LIST: usize = 50;
 /// What new users get.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub(crate) struct Template {
+pub struct Template {
     /// Its name.
     pub(crate) name: String,
     /// Copied to the users.

@@ -6,7 +6,7 @@ mod listing;
 mod preferences;
 mod principal;
 mod quota;
-mod sieve;
+pub(crate) mod sieve;
 mod submission;
 mod submit;
 mod vacation;

@@ -16,7 +16,7 @@ const PROPERTIES: [&str; 4] = ["id", "name", "blobId", "isActive"];
 
 /// Scripts are kept by their names, and an id has to outlast a name. One that another protocol has written is known by its name.
 #[derive(Clone, Serialize, Deserialize)]
-struct Kept {
+pub struct Kept {
     #[serde(flatten)]
     script: Stored,
     #[serde(default)]
