@@ -11,7 +11,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures_util::future::{Either, select};
+use futures_util::future::{BoxFuture, Either, select};
 use openraft::{
     Instant as _, ReadPolicy,
     async_runtime::WatchReceiver,
@@ -154,8 +154,8 @@ impl Group {
     /// Proposes a command and returns the state machine's answer once a majority has it on disk and
     /// it is applied here. Only where this node leads. Dropping the future does not take the command
     /// back.
-    pub async fn propose(&self, command: Bytes) -> Result<Bytes, ProposeError> {
-        self.propose_at(command).await.map(|(_, answer)| answer)
+    pub fn propose(&self, command: Bytes) -> BoxFuture<'_, Result<Bytes, ProposeError>> {
+        Box::pin(async move { self.propose_at(command).await.map(|(_, answer)| answer) })
     }
 
     /// As [`Self::propose`], with the index of the entry.
@@ -184,21 +184,23 @@ impl Group {
     /// election, and returns once the entry is applied here too. Tries for about ten seconds.
     ///
     /// The command may be proposed more than once, so it must carry an id that makes repeating it harmless.
-    pub async fn submit(&self, command: Bytes) -> Result<Bytes, ProposeError> {
-        remote::submit(self, command).await
+    pub fn submit(&self, command: Bytes) -> BoxFuture<'_, Result<Bytes, ProposeError>> {
+        Box::pin(remote::submit(self, command))
     }
 
     /// Returns when everything that was acknowledged anywhere before the call is applied here. On a
     /// leader with a valid lease that costs nothing; elsewhere it asks the leader.
-    pub async fn read_barrier(&self) -> Result<(), ProposeError> {
-        if let Some(index) = self.leased() {
-            return self.applied_here(index).await;
-        }
-        let index = match self.read_index().await {
-            Err(ProposeError::NotLeader { .. }) => remote::read_index(self).await?,
-            answer => answer?,
-        };
-        self.applied_here(index).await
+    pub fn read_barrier(&self) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(async move {
+            if let Some(index) = self.leased() {
+                return self.applied_here(index).await;
+            }
+            let index = match self.read_index().await {
+                Err(ProposeError::NotLeader { .. }) => remote::read_index(self).await?,
+                answer => answer?,
+            };
+            self.applied_here(index).await
+        })
     }
 
     /// Whether this node leads, its lease is valid, and everything that was acknowledged is applied
@@ -281,8 +283,8 @@ impl Group {
     }
 
     /// Makes the state machine's state durable and purges the log behind it.
-    pub async fn checkpoint(&self) -> Result<(), ProposeError> {
-        checkpoint::run(&self.inner).await
+    pub fn checkpoint(&self) -> BoxFuture<'_, Result<(), ProposeError>> {
+        Box::pin(checkpoint::run(&self.inner))
     }
 
     /// Why the database of the state machine is damaged, if anything was applied to it since: nothing more is then.

@@ -2,7 +2,8 @@
 //!
 //! Start at [`Node`]: it owns one durable log that all groups of this node share. A [`Group`] is one
 //! Raft group; what it agrees on is a [`StateMachine`]. openraft is an implementation detail of this
-//! crate: no type of it is public.
+//! crate: no type of it is public. Methods that reach it return boxed futures. An `async fn` is compiled
+//! in each crate that calls it, which would compile openraft again there and multiply build times.
 //!
 //! Clock, disk, randomness and task spawning are handed in ([`env`]), so that a cluster can be
 //! simulated from a seed.

@@ -2,7 +2,7 @@
 
 use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::{
@@ -144,20 +144,22 @@ impl Node {
 
     /// Hands over every leadership to a voter that can take it, stops all groups after what was proposed
     /// is answered, and closes the log.
-    pub async fn shutdown(&self) -> Result<(), OpenError> {
-        let groups = self.groups();
-        groups.iter().for_each(Group::leave);
-        join_all(groups.iter().map(Group::hand_over)).await;
-        for group in &groups {
-            group.end().await;
-        }
-        self.inner.groups.clear();
-        let (done, closed) = oneshot::channel();
-        self.inner.engine.close(Box::new(move |outcome| drop(done.send(outcome))));
-        match closed.await {
-            Ok(Ok(()) | Err(LogError::Closed)) | Err(_) => Ok(()),
-            Ok(Err(error)) => Err(OpenError::Storage(error.to_string())),
-        }
+    pub fn shutdown(&self) -> BoxFuture<'_, Result<(), OpenError>> {
+        Box::pin(async move {
+            let groups = self.groups();
+            groups.iter().for_each(Group::leave);
+            join_all(groups.iter().map(Group::hand_over)).await;
+            for group in &groups {
+                group.end().await;
+            }
+            self.inner.groups.clear();
+            let (done, closed) = oneshot::channel();
+            self.inner.engine.close(Box::new(move |outcome| drop(done.send(outcome))));
+            match closed.await {
+                Ok(Ok(()) | Err(LogError::Closed)) | Err(_) => Ok(()),
+                Ok(Err(error)) => Err(OpenError::Storage(error.to_string())),
+            }
+        })
     }
 }
 

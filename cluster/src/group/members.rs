@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::BoxFuture;
 use openraft::{
     BasicNode, ChangeMembers,
     async_runtime::WatchReceiver,
@@ -152,17 +153,19 @@ impl Group {
         Err(MemberError::NotLeader { leader: Some(to) })
     }
 
-    async fn change(&self, change: Change) -> Result<(), MemberError> {
-        let raft = self.inner.raft();
-        // those who lose their vote stay learners; a removed learner goes
-        let changed = self.in_time(raft.change_membership(change, true)).await?;
-        match changed {
-            Ok(done) => {
-                self.seen(done.log_id.index).await;
-                Ok(())
+    fn change(&self, change: Change) -> BoxFuture<'_, Result<(), MemberError>> {
+        Box::pin(async move {
+            let raft = self.inner.raft();
+            // those who lose their vote stay learners; a removed learner goes
+            let changed = self.in_time(raft.change_membership(change, true)).await?;
+            match changed {
+                Ok(done) => {
+                    self.seen(done.log_id.index).await;
+                    Ok(())
+                }
+                Err(error) => Err(self.change_error(error)),
             }
-            Err(error) => Err(self.change_error(error)),
-        }
+        })
     }
 
     /// Waits until what this node says of the members is not older than entry `index`: the next change looks at it.
@@ -212,19 +215,21 @@ impl Group {
 
     /// Hands the leadership to `to`, which must be a voter, and returns once it leads. What was
     /// accepted before is answered; what comes meanwhile is refused with [`ProposeError::NotLeader`].
-    pub async fn transfer(&self, to: NodeId) -> Result<(), MemberError> {
-        let members = self.must_lead()?;
-        if to == self.inner.node {
-            return Ok(());
-        }
-        if !members.voters.contains(&to) {
-            return Err(MemberError::NoVoter(to));
-        }
-        // a leader that has begun to hand over accepts nothing more: not for somebody who does not take it
-        if !remote::takes_over(self, to).await {
-            return Err(MemberError::NotTaken(to));
-        }
-        self.transfer_to(to).await
+    pub fn transfer(&self, to: NodeId) -> BoxFuture<'_, Result<(), MemberError>> {
+        Box::pin(async move {
+            let members = self.must_lead()?;
+            if to == self.inner.node {
+                return Ok(());
+            }
+            if !members.voters.contains(&to) {
+                return Err(MemberError::NoVoter(to));
+            }
+            // a leader that has begun to hand over accepts nothing more: not for somebody who does not take it
+            if !remote::takes_over(self, to).await {
+                return Err(MemberError::NotTaken(to));
+            }
+            self.transfer_to(to).await
+        })
     }
 
     async fn transfer_to(&self, to: NodeId) -> Result<(), MemberError> {

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Semaphore, oneshot};
 
@@ -43,89 +44,94 @@ impl Node {
     /// As [`Self::start_group`]. A state machine that was lost, and begins anew, or is older than the log for another reason, gets a
     /// copy of the state of one of `others` first, which can take long. Until then this node neither votes nor acknowledges
     /// anything in the group, and afterwards it keeps all that it ever promised, since its log is still there.
-    pub async fn start_group_from(
-        &self,
+    pub fn start_group_from<'a>(
+        &'a self,
         spec: GroupSpec,
         machine: Box<dyn StateMachine>,
-        others: &[NodeId],
-    ) -> Result<Group, OpenError> {
-        let inner = &self.inner;
-        if inner.groups.get(spec.id).is_some() {
-            return Err(OpenError::Group(format!("group {} runs already", spec.id.0)));
-        }
-        let scratch = inner.options.log.join("copies").join(spec.id.0.to_string());
-        let handle = Handle::start(&inner.env, &spec.name, machine, scratch.clone())?;
-        let (bulk, engine) = (inner.bulk.clone(), inner.engine.clone());
-        let copies = Copies::new(spec.id, scratch, bulk, handle.clone(), engine);
-        let mut raft_machine = RaftMachine::open(handle.clone()).await?;
-        match self.check_positions(&spec, &raft_machine) {
-            Err(OpenError::Behind(_)) if !others.is_empty() => {
-                self.refill(&spec, &copies, others).await?;
-                raft_machine = RaftMachine::open(handle.clone()).await?;
-                self.check_positions(&spec, &raft_machine)?;
+        others: &'a [NodeId],
+    ) -> BoxFuture<'a, Result<Group, OpenError>> {
+        Box::pin(async move {
+            let inner = &self.inner;
+            if inner.groups.get(spec.id).is_some() {
+                return Err(OpenError::Group(format!("group {} runs already", spec.id.0)));
             }
-            checked => checked?,
-        }
-        let log = self.log_of(spec.id);
-        let network = inner.options.network.clone();
-        let voters = raft_machine.voters().into_iter().map(NodeId).collect();
-        let measured = crate::group::round_trip(network.as_ref(), &voters);
-        let timing = Timing::of(measured.unwrap_or_default());
-        let home = Neighbours::of(&inner.groups);
-        let (group, copied) = (spec.id, copies.clone());
-        let peers = Peers { network: network.clone(), group, copies: copied, home: home.clone() };
-        let (id, machine) = (inner.options.id, raft_machine.clone());
-        let raft = raft::start(id, &spec.name, &timing, peers, log.clone(), machine)
-            .await
-            .map_err(|error| self.start_error(&handle, error))?;
-        let group = Group {
-            inner: Arc::new(crate::group::Inner {
-                node: inner.options.id,
-                home,
-                history: History::default(),
-                env: inner.env.clone(),
-                network,
-                raft: RwLock::new(raft),
-                started: RwLock::new(inner.env.clock.monotonic()),
-                timing: RwLock::new(timing),
-                heard: AtomicU64::new(0),
-                yielded: AtomicU64::new(0),
-                succeeding: AtomicBool::new(false),
-                leaving: AtomicBool::new(false),
-                state: watch::Sender::default(),
-                copies,
-                applied: raft_machine.reached(),
-                raft_machine: Mutex::new(raft_machine),
-                log,
-                machine: handle,
-                engine: inner.engine.clone(),
-                in_flight: inner.in_flight.clone(),
-                waiting: Semaphore::new(crate::group::MAX_WAITING as usize),
-                spec,
-            }),
-        };
-        inner.groups.insert(group.clone());
-        if let Err(reason) = group.begin().await {
-            inner.groups.remove(group.inner.spec.id);
-            return Err(self.start_error(&group.inner.machine, OpenError::Group(reason)));
-        }
-        checkpoint::watch(&group);
-        crate::group::follow(&group);
-        crate::group::follow_round_trips(&group);
-        Ok(group)
+            let scratch = inner.options.log.join("copies").join(spec.id.0.to_string());
+            let handle = Handle::start(&inner.env, &spec.name, machine, scratch.clone())?;
+            let (bulk, engine) = (inner.bulk.clone(), inner.engine.clone());
+            let copies = Copies::new(spec.id, scratch, bulk, handle.clone(), engine);
+            let mut raft_machine = RaftMachine::open(handle.clone()).await?;
+            match self.check_positions(&spec, &raft_machine) {
+                Err(OpenError::Behind(_)) if !others.is_empty() => {
+                    self.refill(&spec, &copies, others).await?;
+                    raft_machine = RaftMachine::open(handle.clone()).await?;
+                    self.check_positions(&spec, &raft_machine)?;
+                }
+                checked => checked?,
+            }
+            let log = self.log_of(spec.id);
+            let network = inner.options.network.clone();
+            let voters = raft_machine.voters().into_iter().map(NodeId).collect();
+            let measured = crate::group::round_trip(network.as_ref(), &voters);
+            let timing = Timing::of(measured.unwrap_or_default());
+            let home = Neighbours::of(&inner.groups);
+            let (group, copied) = (spec.id, copies.clone());
+            let peers =
+                Peers { network: network.clone(), group, copies: copied, home: home.clone() };
+            let (id, machine) = (inner.options.id, raft_machine.clone());
+            let raft = raft::start(id, &spec.name, &timing, peers, log.clone(), machine)
+                .await
+                .map_err(|error| self.start_error(&handle, error))?;
+            let group = Group {
+                inner: Arc::new(crate::group::Inner {
+                    node: inner.options.id,
+                    home,
+                    history: History::default(),
+                    env: inner.env.clone(),
+                    network,
+                    raft: RwLock::new(raft),
+                    started: RwLock::new(inner.env.clock.monotonic()),
+                    timing: RwLock::new(timing),
+                    heard: AtomicU64::new(0),
+                    yielded: AtomicU64::new(0),
+                    succeeding: AtomicBool::new(false),
+                    leaving: AtomicBool::new(false),
+                    state: watch::Sender::default(),
+                    copies,
+                    applied: raft_machine.reached(),
+                    raft_machine: Mutex::new(raft_machine),
+                    log,
+                    machine: handle,
+                    engine: inner.engine.clone(),
+                    in_flight: inner.in_flight.clone(),
+                    waiting: Semaphore::new(crate::group::MAX_WAITING as usize),
+                    spec,
+                }),
+            };
+            inner.groups.insert(group.clone());
+            if let Err(reason) = group.begin().await {
+                inner.groups.remove(group.inner.spec.id);
+                return Err(self.start_error(&group.inner.machine, OpenError::Group(reason)));
+            }
+            checkpoint::watch(&group);
+            crate::group::follow(&group);
+            crate::group::follow_round_trips(&group);
+            Ok(group)
+        })
     }
 
     /// Stops a group on this node after what was proposed is answered. Another member leads before.
     /// Nothing happens if it does not run here.
-    pub async fn stop_group(&self, id: GroupId) -> Result<(), OpenError> {
-        let group = self.group(id);
-        if let Some(group) = group {
-            group.leave();
-            group.hand_over().await;
-            group.end().await;
-            self.inner.groups.remove(id);
-        }
-        Ok(())
+    pub fn stop_group(&self, id: GroupId) -> BoxFuture<'_, Result<(), OpenError>> {
+        Box::pin(async move {
+            let group = self.group(id);
+            if let Some(group) = group {
+                group.leave();
+                group.hand_over().await;
+                group.end().await;
+                self.inner.groups.remove(id);
+            }
+            Ok(())
+        })
     }
 
     /// Stops a group and erases, durably, everything that the log holds of it. The folder of its state

@@ -12,6 +12,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use posthouse_cluster::{
     Environment, GroupId, NodeId,
@@ -193,22 +194,25 @@ impl Stores {
     /// once.
     ///
     /// Spool requests name no mailbox: they are for [`Stores::call_in`], unless there is one store only.
-    pub async fn call(&self, call: Call) -> Result<Response, StoreError> {
-        let by =
-            (self.inner.sorted.receiver_count() > 0).then(|| Sorted::by(&call.request)).flatten();
-        let verdicts = Sorted::verdicts(&call.request);
-        let answer = self.call_there(call).await;
-        if let (Some(verdicts), Ok(answer)) = (verdicts, &answer) {
-            for sorted in Sorted::of_edits(verdicts, answer) {
+    pub fn call(&self, call: Call) -> BoxFuture<'_, Result<Response, StoreError>> {
+        Box::pin(async move {
+            let by = (self.inner.sorted.receiver_count() > 0)
+                .then(|| Sorted::by(&call.request))
+                .flatten();
+            let verdicts = Sorted::verdicts(&call.request);
+            let answer = self.call_there(call).await;
+            if let (Some(verdicts), Ok(answer)) = (verdicts, &answer) {
+                for sorted in Sorted::of_edits(verdicts, answer) {
+                    let _ = self.inner.sorted.send(sorted);
+                }
+            }
+            if let (Some(by), Ok(answer)) = (by, &answer)
+                && let Some(sorted) = Sorted::of(by, answer)
+            {
                 let _ = self.inner.sorted.send(sorted);
             }
-        }
-        if let (Some(by), Ok(answer)) = (by, &answer)
-            && let Some(sorted) = Sorted::of(by, answer)
-        {
-            let _ = self.inner.sorted.send(sorted);
-        }
-        answer
+            answer
+        })
     }
 
     async fn call_there(&self, call: Call) -> Result<Response, StoreError> {

@@ -2,7 +2,7 @@
 
 use std::{pin::pin, time::Duration};
 
-use futures_util::future::{Either, select};
+use futures_util::future::{BoxFuture, Either, select};
 use posthouse_cluster::{GroupId, NodeId, network::LinkError};
 
 use super::Stores;
@@ -49,23 +49,29 @@ enum Attempt {
 
 impl Stores {
     /// [`Stores::call`] in a named store.
-    pub async fn call_in(&self, store: GroupId, call: Call) -> Result<Response, StoreError> {
-        let filings = self.intake.filings(&call, &*self.inner.locate);
-        let mut call = self.at_level(call);
-        if !filings.is_empty() && self.level() >= ARCHIVE_LEVEL {
-            call.request = Request::Archived { request: Box::new(call.request), filings };
-        }
-        let mut journey = Journey::new(store);
-        // the usual case, without a look at anything else
-        if let Some(local) = self.store(store)
-            && local.group().leader() == Some(local.node())
-            && let Attempt::Done(answer) =
-                Box::pin(self.ask_here(&mut journey, &local, call.clone())).await
-        {
-            self.answered(store);
-            return answer;
-        }
-        Box::pin(self.travel(journey, call)).await
+    pub fn call_in(
+        &self,
+        store: GroupId,
+        call: Call,
+    ) -> BoxFuture<'_, Result<Response, StoreError>> {
+        Box::pin(async move {
+            let filings = self.intake.filings(&call, &*self.inner.locate);
+            let mut call = self.at_level(call);
+            if !filings.is_empty() && self.level() >= ARCHIVE_LEVEL {
+                call.request = Request::Archived { request: Box::new(call.request), filings };
+            }
+            let mut journey = Journey::new(store);
+            // the usual case, without a look at anything else
+            if let Some(local) = self.store(store)
+                && local.group().leader() == Some(local.node())
+                && let Attempt::Done(answer) =
+                    Box::pin(self.ask_here(&mut journey, &local, call.clone())).await
+            {
+                self.answered(store);
+                return answer;
+            }
+            Box::pin(self.travel(journey, call)).await
+        })
     }
 
     /// Asks until there is an answer or no patience left.
