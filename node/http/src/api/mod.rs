@@ -67,7 +67,16 @@ mod wishes;
 
 use std::{collections::HashMap, sync::Arc, sync::LazyLock};
 
-use axum::{Router, extract::DefaultBodyLimit, http::Method, middleware, routing::MethodFilter};
+use axum::{
+    Router,
+    extract::{DefaultBodyLimit, Request},
+    handler::Handler,
+    http::Method,
+    middleware,
+    response::Response,
+    routing::MethodFilter,
+};
+use futures_util::future::BoxFuture;
 use serde_json::json;
 use utoipa::OpenApi;
 
@@ -99,6 +108,19 @@ pub struct Operation {
     pub need: Need,
 }
 
+/// A handler without its type. Without it, axum's service stack is compiled once for each of
+/// several hundred operations, which takes minutes.
+#[derive(Clone, Copy)]
+struct Erased(fn(Request, Arc<Context>) -> BoxFuture<'static, Response>);
+
+impl Handler<(), Arc<Context>> for Erased {
+    type Future = BoxFuture<'static, Response>;
+
+    fn call(self, request: Request, context: Arc<Context>) -> Self::Future {
+        self.0(request, context)
+    }
+}
+
 macro_rules! operations {
     ($($method:ident $path:literal $need:ident $module:ident::$handler:ident $(, up to $limit:expr)?;)*) => {
         /// All operations.
@@ -109,7 +131,10 @@ macro_rules! operations {
         fn routes() -> Router<Arc<Context>> {
             Router::new()$(.route(
                 $path,
-                axum::routing::on(MethodFilter::$method, $module::$handler)
+                axum::routing::on(
+                    MethodFilter::$method,
+                    Erased(|request, context| Handler::call($module::$handler, request, context)),
+                )
                     $(.layer(DefaultBodyLimit::max($limit)))?,
             ))*
         }
