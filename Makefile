@@ -10,16 +10,16 @@ NODE_BIN = $(shell tests/tools/need-node)
 NPM = PATH="$(NODE_BIN):$$PATH" npm
 POSTHOUSE = $(CARGO_TARGET_DIR)/debug/posthouse
 
-.PHONY: help run setup test lint bench docs clean web build packages test-packages faults fuzz sim image image-packages image-test package
+.PHONY: help run setup test test-system lint bench docs clean web build packages test-packages faults fuzz sim image image-packages image-test package
 
 help: ## This list
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
+	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
 
 packages:
 	@tests/tools/need node/packages.txt
 
 test-packages: packages
-	@tests/tools/need tests/lab/packages.txt
+	@tests/tools/need tests/lab/packages.txt tests/lab/system-packages.txt
 
 web: node/web/dist/index.html ## Build the front end
 
@@ -28,7 +28,7 @@ node/web/dist/index.html: $(shell find node/web/src node/web/public node/web/*.h
 	cd node/web && $(NPM) ci --no-audit --no-fund && $(NPM) run build
 
 build: packages web ## Build the program
-	cargo build --locked -p posthouse
+	@tests/tools/build-server >/dev/null
 
 run: build ## Build, start a node on loopback ports, set it up, show that it works, print what to open
 	@tests/tools/run $(POSTHOUSE) "$(DATA)"
@@ -36,10 +36,13 @@ run: build ## Build, start a node on loopback ports, set it up, show that it wor
 setup: build ## Start a node without settings, to see the wizard
 	@dir=$$(mktemp -d); echo "A node without settings, in $$dir"; $(POSTHOUSE) run --data "$$dir" --listen loopback
 
-test: test-packages image-packages web ## Everything that must pass: lint, units, crash and power cut, real directory and clients, browser
-	@tests/tools/test
+test: packages web ## Tests of all crates, a directory login, mail clients, a three-node cluster, a browser
+	@tests/tools/test standard
 
-lint: packages web ## Formatting, clippy, licences and advisories
+test-system: packages web ## Linters and all other tests: appliance, package, directory labs, backup targets, long scenarios
+	@tests/tools/test system
+
+lint: packages web ## Formatting, linters, licences and advisories
 	@tests/tools/lint
 
 bench: packages web ## Side by side with Postfix, Dovecot, Cyrus, Radicale, slapd and etcd, as ratios

@@ -279,10 +279,6 @@ mod tests {
 
     #[test]
     fn packets_between_hosts_pass_the_relay_and_are_dropped_as_told() {
-        if let Err(reason) = possible() {
-            eprintln!("left out: {reason}");
-            return;
-        }
         let hosts = Hosts::new(2, PORT).unwrap();
         let server = inside(&hosts.name(2), || TcpListener::bind(("0.0.0.0", PORT))).unwrap();
         let server = server.unwrap();

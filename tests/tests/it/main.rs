@@ -54,3 +54,4 @@ mod smtp_clients;
 mod tickets;
 mod updates;
 mod upgrade;
+mod workspace;

@@ -200,6 +200,8 @@ fn an_export_of_ganesha() {
 
 #[test]
 fn a_bucket_of_minio() {
+    let install = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/need-minio");
+    assert!(std::process::Command::new(install).status().unwrap().success());
     inside(async |lab: &Path| {
         let mut server = Server::new("s3", lab);
         let own = rcgen::generate_simple_self_signed(["s3.test".to_owned()]).unwrap();

@@ -177,10 +177,7 @@ fn hamburg_cannot_change_settings_and_says_so(cluster: &TestCluster) {
 
 #[test]
 fn two_sites_are_near_to_their_people_and_work_alone_while_the_line_is_cut() {
-    if let Err(reason) = netns::possible() {
-        eprintln!("left out: {reason}");
-        return;
-    }
+    netns::possible().unwrap();
     let cluster = two_sites();
     one_node_leads_the_directory(&cluster);
     let options = LoadOptions {

@@ -1,0 +1,28 @@
+# shellcheck shell=bash disable=SC2034
+# Sets of tests, as nextest filters, for tests/tools/test.
+
+# Prints a filter for the system tests whose path begins with one of the arguments.
+system_tests() {
+    local IFS='|'
+    echo "(binary_id(posthouse-tests::it) & test(/^($*)/))"
+}
+
+# `make test` runs these, and `make test-system` runs all others.
+standard="(not binary_id(posthouse-tests::it) & not test(new_seeds_of_faults)) | $(system_tests \
+    attacks:: node:: workspace:: crate_directions:: imap_clients:: smtp_clients:: pop3_clients:: \
+    domain_user::a_domain_user_with_a_ticket \
+    cluster::any_node_serves_any_user cluster::the_death_of_a_leader \
+    browser::a_user_looks_after_the_own_account)"
+
+# These run in addition to nextest's one test per core, because they leave the processor mostly idle or yield it.
+appliance=$(system_tests appliance::)
+mostly_waiting=$(system_tests leavers:: od_user:: od_sources:: ad_join:: ad_sources:: updates:: certificate_orders:: \
+    kerberos:: ntlm::)
+
+# These create namespaces, mount file systems or change their user.
+needs_root="test(/^(power_cut::|netns::tests::packets)/) | $(system_tests \
+    ad_ appliance:: directory_server:: domain_user:: exchange:: explanations:: kdc_proxy:: kerberos:: lab:: leavers:: \
+    mechanisms:: ntlm:: od_ package:: places:: renamed_branch:: sites:: tickets:: \
+    browser::two_colleagues browser::a_new_domain_joins cluster::what_root faults::a_store_whose_leader_has_no_room \
+    node::a_full_disk pop3_clients::a_domain_user)"
+needs_minio=$(system_tests places::a_bucket_of_minio)
