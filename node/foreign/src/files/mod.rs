@@ -10,6 +10,7 @@ pub mod mbox;
 pub mod names;
 mod pst;
 mod read;
+mod rtf;
 mod signs;
 mod survey;
 #[cfg(test)]
@@ -222,6 +223,7 @@ pub(crate) fn fuzz(bytes: &[u8]) {
         kerio::role_of(bytes),
         pst::message(bytes),
         pst::object(bytes),
+        rtf::body(bytes),
     );
     let name = String::from_utf8_lossy(bytes).into_owned();
     let _ = maildir::levels(&name);

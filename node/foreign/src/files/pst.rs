@@ -3,18 +3,21 @@
 use std::{
     collections::BTreeMap,
     fs, io,
+    ops::Range,
     path::{Path, PathBuf},
     process::Stdio,
     time::Duration,
 };
 
+use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use memchr::memmem;
+use posthouse_message::{Part, Structure};
 use posthouse_places::Place;
 use tempfile::TempDir;
 use tokio::{io::AsyncWriteExt, process::Command, sync::Semaphore};
 
-use super::{MAX_MESSAGE, hashed, marks::Marks, names, trouble};
+use super::{MAX_MESSAGE, hashed, marks::Marks, names, rtf, trouble};
 use crate::{Entry, Flags, Role, Trouble, text::crlf};
 
 pub(super) const PROGRAM: &str = "readpst";
@@ -26,6 +29,8 @@ const PIECE: u64 = 8 << 20;
 const MAX_DEPTH: usize = 64;
 /// How the boundaries begin that readpst draws by lot.
 const BOUNDARY: &[u8] = b"LibPST-iamunique-";
+/// The file name under which readpst attaches the RTF body of a message.
+const RTF_BODY: &str = "rtf-body.rtf";
 
 /// What was in a file.
 pub(super) struct Unpacked {
@@ -118,9 +123,8 @@ pub(super) async fn unpack(
             .map_err(failed)?;
     }
     file.flush().await.map_err(failed)?;
-    // a file for each item, "Deleted Items" too, in UTF-8, without a second text in RTF, by one process
-    let running =
-        command().args(["-e", "-D", "-8", "-b", "-j", "0", "-o"]).args([&out, &copy]).output();
+    // The options select one file per item, deleted items too, UTF-8 and a single process. `-b` would discard RTF-only bodies.
+    let running = command().args(["-e", "-D", "-8", "-j", "0", "-o"]).args([&out, &copy]).output();
     let running = async {
         tokio::select! {
             ended = running => ended,
@@ -185,13 +189,21 @@ pub(super) fn read(file: &Path) -> io::Result<(Entry, Bytes)> {
     }
     let bytes = fs::read(file)?;
     let is_mail = file.extension().is_some_and(|extension| extension == "eml");
-    let (flags, bytes) = if is_mail { message(&bytes) } else { (Flags::default(), object(&bytes)) };
-    let key = hashed(&bytes);
+    let (key, flags, bytes) = if is_mail {
+        message(&bytes)
+    } else {
+        let bytes = object(&bytes);
+        (hashed(&bytes), Flags::default(), bytes)
+    };
     let version = if is_mail { String::new() } else { key.clone() };
     Ok((Entry { key, version, size: bytes.len() as u64, received: None, flags }, bytes))
 }
 
-pub(super) fn message(bytes: &[u8]) -> (Flags, Bytes) {
+/// Returns the key, the flags and the content of a message that readpst wrote.
+///
+/// The key is the hash of the message without its RTF bodies, which is what `readpst -b` writes. Stored migration state contains
+/// such keys, and they do not depend on how RTF is converted, so a later run never imports a message a second time.
+pub(super) fn message(bytes: &[u8]) -> (String, Flags, Bytes) {
     let (mut steady, mut from) = (Vec::with_capacity(bytes.len()), 0);
     let mut numbers = std::collections::HashMap::new();
     for at in memmem::find_iter(bytes, BOUNDARY).map(|at| at + BOUNDARY.len()) {
@@ -204,7 +216,82 @@ pub(super) fn message(bytes: &[u8]) -> (Flags, Bytes) {
     steady.extend_from_slice(&bytes[from..]);
     let (marks, mut message, text) = Marks::take(&steady, false);
     message.extend_from_slice(text);
-    (marks.flags, crlf(message.into()))
+    let message = crlf(message.into());
+    let mut bodies = Vec::new();
+    if memmem::find(&message, RTF_BODY.as_bytes()).is_some() {
+        find_rtf_bodies(&message, &Structure::parse(&message).root, &mut bodies);
+    }
+    if bodies.is_empty() {
+        return (hashed(&message), marks.flags, message);
+    }
+    bodies.sort_by_key(|body| body.range.start);
+    let (mut without_rtf, mut converted, mut from) = (Vec::new(), Vec::new(), 0);
+    for RtfBody { range, replacement } in bodies {
+        let before = message.get(from..range.start).unwrap_or_default();
+        without_rtf.extend_from_slice(before);
+        converted.extend_from_slice(before);
+        converted.extend(replacement);
+        from = range.end;
+    }
+    without_rtf.extend_from_slice(&message[from..]);
+    converted.extend_from_slice(&message[from..]);
+    (hashed(&without_rtf), marks.flags, converted.into())
+}
+
+/// The MIME part in which readpst attached an RTF body.
+struct RtfBody {
+    /// The position of the part, including the boundary delimiter that precedes it.
+    range: Range<usize>,
+    /// This is empty if the message has another body. Otherwise it is the converted body followed by the original part.
+    replacement: Vec<u8>,
+}
+
+/// Collects the RTF bodies of the message whose top-level part is `root`, and of the messages attached to it.
+fn find_rtf_bodies(message: &[u8], root: &Part, found: &mut Vec<RtfBody>) {
+    found.extend(rtf_body(message, root));
+    for attached in root.children.iter().filter_map(|part| part.message.as_ref()) {
+        find_rtf_bodies(message, &attached.root, found);
+    }
+}
+
+fn rtf_body(message: &[u8], root: &Part) -> Option<RtfBody> {
+    let part = root
+        .children
+        .iter()
+        .find(|part| part.disposition.is_some() && part.subtype != "calendar")?;
+    if part.subtype != "rtf" || part.file_name()? != RTF_BODY {
+        return None;
+    }
+    let delimiter = format!("\r\n--{}\r\n", root.param("boundary")?);
+    let start = message.get(..part.header as usize)?.strip_suffix(delimiter.as_bytes())?.len();
+    let range = start..part.end as usize;
+    let mut replacement = Vec::new();
+    // The first part of a delivery report is the report's text, not the body.
+    let mut parts = root.children.iter().skip(usize::from(root.subtype == "report"));
+    if !parts.any(|part| has_body_text(message, part)) {
+        let body = rtf::body(&part.content(message));
+        let subtype = if body.is_html { "html" } else { "plain" };
+        let header = format!(
+            "{delimiter}Content-Type: text/{subtype}; charset=utf-8\r\nContent-Transfer-Encoding: base64\r\n\r\n"
+        );
+        replacement.extend(header.bytes());
+        // 57 bytes fill one base64 line of 76 characters.
+        for line in crlf(body.text.into()).chunks(57) {
+            replacement.extend(STANDARD.encode(line).bytes().chain(*b"\r\n"));
+        }
+        replacement.extend_from_slice(message.get(range.clone())?);
+    }
+    Some(RtfBody { range, replacement })
+}
+
+/// Whether the part is, or contains, a plain text or HTML body that is not blank.
+fn has_body_text(message: &[u8], part: &Part) -> bool {
+    match (part.kind.as_str(), part.subtype.as_str()) {
+        _ if part.disposition.is_some() => false,
+        ("multipart", _) => part.children.iter().any(|part| has_body_text(message, part)),
+        ("text", "plain" | "html") => !part.content(message).trim_ascii().is_empty(),
+        _ => false,
+    }
 }
 
 /// readpst stamps an event with the present time, and gives it a number for a UID that events of other files have too.

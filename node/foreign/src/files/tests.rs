@@ -1,4 +1,5 @@
 mod parsers;
+mod rtf_bodies;
 
 use std::{fs, io::Write, os::unix::fs::PermissionsExt};
 
@@ -357,7 +358,8 @@ async fn kerios_store_is_read_and_a_lost_index_costs_no_mail() {
 /// Writes what readpst does, with numbers that differ from run to run as they do there.
 const READPST: &str = r#"#!/bin/sh
 [ "$1" = -V ] && exit
-cd "$8" && mkdir -p Top/Inbox Top/Dates && cp "$9" Top/Inbox/10.eml
+case " $* " in *" -b "*) echo 'RTF bodies would be discarded' >&2 && exit 1 ;; esac
+cd "$7" && mkdir -p Top/Inbox Top/Dates && cp "$8" Top/Inbox/10.eml
 case " $* " in *" -D "*) mkdir 'Top/Deleted Items' && echo 'A: 3' >'Top/Deleted Items/1.eml' ;; esac
 printf 'Status: RO\nA: 1\n\n--LibPST-iamunique-%s_-_-\n' $$ >Top/Inbox/9.eml
 printf 'UID:0x%s\nDTSTAMP:%s\nCREATED:20200101T000000Z\n' $$ $$ >Top/Dates/1.ics
