@@ -81,7 +81,7 @@ pub enum ProposeError {
     /// request id.
     #[error("the group has no majority at the moment")]
     Unavailable,
-    /// The disk of this node failed or is full. Nothing is acknowledged here until that is mended.
+    /// A write failed on this node, or the remote leader cannot write. Nothing is acknowledged there until the fault is repaired.
     #[error("storage failed: {0}")]
     Storage(String),
     /// The command is larger than [`Group::MAX_COMMAND`].
@@ -90,8 +90,13 @@ pub enum ProposeError {
     /// The node is stopping.
     #[error("the node is stopping")]
     Stopping,
+    /// The disk of this node is full. The command was not accepted, and reads still work.
+    #[error("storage failed: {}", DISK_FULL)]
+    DiskFull,
 }
 
+/// The reason that errors without a variant for a full disk give for [`ProposeError::DiskFull`].
+const DISK_FULL: &str = "the disk is full";
 /// How long a proposal or a barrier waits for a majority.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Proposals of one group that wait for their answer at most; more wait before they are proposed.
@@ -168,7 +173,7 @@ impl Group {
         let _waiting = inner.waiting.acquire().await.map_err(|_| ProposeError::Stopping)?;
         if inner.engine.is_full() {
             inner.engine.check_space();
-            return Err(ProposeError::Storage("the disk is full".into()));
+            return Err(ProposeError::DiskFull);
         }
         let bytes = command.len().max(1) as u32;
         let _bytes =

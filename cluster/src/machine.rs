@@ -35,6 +35,12 @@ pub enum MachineError {
     /// The database file itself is damaged: the disk did not keep what it had promised. Another member has the same content.
     #[error("the database is damaged: {0}")]
     Damaged(String),
+    /// SQLite found the disk full and rolled the transaction back. The state machine can be reopened once there is space.
+    ///
+    /// `ENOSPC` from the operating system is [`Self::Storage`] instead: it can come from a failed sync, after which the contents of
+    /// the file are unknown.
+    #[error("state machine storage failed: {0}")]
+    DiskFull(String),
 }
 
 impl From<rusqlite::Error> for MachineError {
@@ -43,6 +49,7 @@ impl From<rusqlite::Error> for MachineError {
             Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase) => {
                 Self::Damaged(error.to_string())
             }
+            Some(ErrorCode::DiskFull) => Self::DiskFull(error.to_string()),
             _ => Self::Storage(error.to_string()),
         }
     }

@@ -493,7 +493,7 @@ pub enum ChangeError {
     /// No answer in time. It may or may not take effect: look before it is repeated.
     #[error("the settings cannot be changed at the moment: {0}")]
     Unavailable(String),
-    /// The disk failed or is full.
+    /// A disk failed, or the disk of the remote leader is full.
     #[error("storage failed: {0}")]
     Storage(String),
     /// This side of the cluster has no majority: everything that is in the directory can be read, nothing can be
@@ -504,6 +504,9 @@ pub enum ChangeError {
          nothing was changed"
     )]
     NoMajority(String),
+    /// The disk of this node is full. Nothing was changed, and the directory can still be read.
+    #[error("storage failed: the disk is full")]
+    DiskFull,
 }
 
 /// Ids for new objects are chosen by whoever proposes.

@@ -33,6 +33,7 @@ pub(crate) async fn submit(
                 ChangeRefusal::Invalid(text).into()
             }
             ProposeError::Storage(text) => ChangeError::Storage(text),
+            ProposeError::DiskFull => ChangeError::DiskFull,
             ProposeError::NotLeader { .. } | ProposeError::Unavailable | ProposeError::Stopping => {
                 ChangeError::Unavailable(error.to_string())
             }

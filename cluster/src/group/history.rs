@@ -10,11 +10,20 @@ use parking_lot::Mutex;
 use super::Group;
 use crate::{
     NodeId,
+    network::LinkError,
     raft::{Raft, Types, Vote},
 };
 
-/// What a leader is told, and what is said of the group here.
-pub(crate) const OTHER: &str = "this member has another history of the group";
+/// The protocol code with which a diverged member refuses `AppendEntries`. A refusal carries only a string on the wire, and nodes of
+/// other releases compare these bytes, so the value must never change.
+const DIVERGED_CODE: &str = "this member has another history of the group";
+/// The failure that the log and the status report for a diverged member.
+const DIVERGED: &str = "the Raft log of this replica has diverged from the leader's";
+
+/// Whether a member refused a request because its log has diverged.
+pub(super) fn is_diverged(error: &LinkError) -> bool {
+    matches!(error, LinkError::Refused(_, code) if code == DIVERGED_CODE)
+}
 
 /// What is known of the leaders' histories.
 #[derive(Debug, Default)]
@@ -39,7 +48,7 @@ impl Group {
     ) -> Result<(), String> {
         let (history, vote) = (&self.inner.history, request.vote);
         if self.has_other_history() {
-            return Err(OTHER.into());
+            return Err(DIVERGED_CODE.into());
         }
         if *history.shared.lock() == Some(vote) {
             return Ok(());
@@ -63,10 +72,10 @@ impl Group {
         };
         if own.is_some_and(|own| own != last) {
             let group = &self.inner.spec.name;
-            tracing::error!(target: "error", group, index = last.index, "{OTHER}: it has to begin anew");
+            tracing::error!(target: "error", group, index = last.index, "{DIVERGED}: the replica must be rebuilt");
             history.other.store(true, std::sync::atomic::Ordering::SeqCst);
-            self.inner.machine.fail(OTHER);
-            return Err(OTHER.into());
+            self.inner.machine.fail(DIVERGED);
+            return Err(DIVERGED_CODE.into());
         }
         if last.index == committed.index {
             *history.shared.lock() = Some(vote);
@@ -79,5 +88,17 @@ impl Group {
         if self.members().learners.contains(&node) {
             let _ = self.inner.raft().trigger().allow_next_revert(&node.0, true).await;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_divergence_code_is_the_one_that_earlier_releases_send() {
+        let refused = |code: &str| LinkError::Refused(NodeId(2), code.into());
+        assert!(is_diverged(&refused("this member has another history of the group")));
+        assert!(!is_diverged(&refused("group 1 does not run on node 2")));
     }
 }

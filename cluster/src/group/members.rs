@@ -53,6 +53,7 @@ impl From<ProposeError> for MemberError {
             ProposeError::NotLeader { leader } => Self::NotLeader { leader },
             ProposeError::Unavailable => Self::Unavailable,
             ProposeError::Storage(reason) => Self::Storage(reason),
+            ProposeError::DiskFull => Self::Storage(super::DISK_FULL.into()),
             ProposeError::TooLarge(size) => Self::Storage(format!("{size} bytes are too large")),
             ProposeError::Stopping => Self::Stopping,
         }

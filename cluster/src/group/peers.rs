@@ -74,8 +74,7 @@ impl Peer {
         let Peers { network, group, .. } = &self.peers;
         let bytes = question.encode(*group).map_err(unreadable)?;
         let answer = network.ask(self.to, Service::RAFT, bytes, patience).await;
-        if let Err(LinkError::Refused(_, why)) = &answer
-            && why.contains(history::OTHER)
+        if answer.as_ref().is_err_and(history::is_diverged)
             && let Ok(group) = self.peers.home.get(*group)
         {
             group.begins_anew(self.to).await;

@@ -21,8 +21,6 @@ const SUBMIT: u8 = 1;
 const READ_INDEX: u8 = 2;
 /// Whether the node would lead the group. Older programs do not know the question.
 const TAKE_OVER: u8 = 3;
-/// End of what is said of other kinds, now and by older programs.
-const UNKNOWN: &str = "are not known here";
 const HEADER: usize = 10;
 
 const DONE: u8 = 0;
@@ -81,6 +79,11 @@ fn answer(outcome: Result<(u64, Bytes), ProposeError>) -> Bytes {
             bytes.put_u8(STORAGE);
             bytes.put_slice(reason.as_bytes());
         }
+        // Earlier releases have no separate code for a full disk.
+        Err(ProposeError::DiskFull) => {
+            bytes.put_u8(STORAGE);
+            bytes.put_slice(super::DISK_FULL.as_bytes());
+        }
         Err(ProposeError::TooLarge(size)) => {
             bytes.put_u8(TOO_LARGE);
             bytes.put_u64_le(size as u64);
@@ -129,7 +132,7 @@ impl Handler for GroupService {
                     Ok(answer(Err(ProposeError::Stopping)))
                 }
                 TAKE_OVER => Ok(answer(Ok((0, Bytes::new())))),
-                kind => Err(format!("questions of kind {kind} {UNKNOWN}")),
+                kind => Err(format!("questions of kind {kind} are not known here")),
             }
         })
     }
@@ -137,11 +140,16 @@ impl Handler for GroupService {
 
 /// Whether `node` answers and would lead the group.
 pub(super) async fn takes_over(group: &Group, node: NodeId) -> bool {
-    let question = question(TAKE_OVER, group.inner.spec.id, &Bytes::new());
-    let patience = group.inner.timing.read().lease();
-    match group.inner.network.ask(node, Service::GROUP, question, patience).await {
+    let timeout = group.inner.timing.read().lease();
+    let request = |kind| {
+        let question = question(kind, group.inner.spec.id, &Bytes::new());
+        group.inner.network.ask(node, Service::GROUP, question, timeout)
+    };
+    match request(TAKE_OVER).await {
         Ok(answer) => read_answer(&answer).is_ok(),
-        Err(LinkError::Refused(_, reason)) => reason.ends_with(UNKNOWN),
+        // Either the group does not run there, or the node's release predates `TAKE_OVER`. Every release responds to
+        // `READ_INDEX` if, and only if, it runs the group.
+        Err(LinkError::Refused(..)) => request(READ_INDEX).await.is_ok(),
         Err(LinkError::Unreachable(..) | LinkError::Lost(..)) => false,
     }
 }
@@ -177,7 +185,9 @@ async fn by_leader(group: &Group, kind: u8, command: Bytes) -> Result<(u64, Byte
             Ok(answer) => return Ok(answer),
             Err(error @ (ProposeError::TooLarge(_) | ProposeError::Stopping)) => return Err(error),
             // the disk of this node; another one's leads to another leader
-            Err(error @ ProposeError::Storage(_)) if asked.is_none() => return Err(error),
+            Err(error @ (ProposeError::Storage(_) | ProposeError::DiskFull)) if asked.is_none() => {
+                return Err(error);
+            }
             Err(error) => error,
         };
         if clock.monotonic() >= end {

@@ -45,6 +45,17 @@ pub struct GroupStatus {
     pub snapshots: Vec<SnapshotProgress>,
     /// Why the group no longer acknowledges, if so.
     pub failed: Option<String>,
+    /// Whether the cause of [`Self::failed`] is a full disk. A restart with free space recovers from that failure.
+    pub stopped_by_full_disk: bool,
+    /// Whether the Raft log of this node refuses proposals because the disk is full. It accepts them again when there is space.
+    pub log_full: bool,
+}
+
+impl GroupStatus {
+    /// Whether a full disk prevents this replica from accepting writes.
+    pub fn is_disk_full(&self) -> bool {
+        self.log_full || self.stopped_by_full_disk
+    }
 }
 
 /// How a member is doing, as the leader sees it.
@@ -180,6 +191,8 @@ impl Group {
             known: self.members(),
             snapshots: inner.copies.progress(),
             failed,
+            stopped_by_full_disk: inner.machine.stopped_by_full_disk(),
+            log_full: inner.engine.is_full(),
         }
     }
 

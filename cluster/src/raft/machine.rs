@@ -47,6 +47,8 @@ pub(crate) struct Handle {
     failure: Arc<OnceLock<String>>,
     /// Whether that was since the database is damaged.
     damaged: Arc<AtomicBool>,
+    /// Whether the failure was [`MachineError::DiskFull`].
+    disk_full: Arc<AtomicBool>,
     pub load: Arc<Load>,
     /// What the copy holds that is kept for sending.
     kept: Arc<Mutex<Option<SnapshotMeta>>>,
@@ -83,9 +85,9 @@ impl Handle {
             .map_err(|error| OpenError::Storage(error.to_string()))?;
         let scratch =
             Arc::new(Scratch { folder: scratch, env: env.clone(), building: Arc::default() });
-        let (failure, damaged) = (Arc::default(), Arc::default());
+        let (failure, damaged, disk_full) = (Arc::default(), Arc::default(), Arc::default());
         let (load, kept) = (Arc::default(), Arc::default());
-        Ok(Self { jobs, failure, damaged, load, kept, scratch, schema })
+        Ok(Self { jobs, failure, damaged, disk_full, load, kept, scratch, schema })
     }
 
     /// Says what the copy holds that the next receiver gets; `None`: a new one is made for it. openraft takes the receiver's log to
@@ -123,6 +125,7 @@ impl Handle {
             && self.failure.set(error.to_string()).is_ok()
         {
             self.damaged.store(matches!(error, MachineError::Damaged(_)), Ordering::SeqCst);
+            self.disk_full.store(matches!(error, MachineError::DiskFull(_)), Ordering::SeqCst);
             tracing::error!(target: "error", %error, "a state machine failed and applies nothing more");
         }
         outcome
@@ -141,6 +144,11 @@ impl Handle {
     /// Why its database is damaged, if that is why nothing is applied any more.
     pub(crate) fn damage(&self) -> Option<String> {
         self.failure().filter(|_| self.damaged.load(Ordering::SeqCst))
+    }
+
+    /// Whether the state machine stopped because the disk was full.
+    pub(crate) fn stopped_by_full_disk(&self) -> bool {
+        self.disk_full.load(Ordering::SeqCst)
     }
 
     async fn checkpoint(&self) -> io::Result<Option<Applied>> {

@@ -151,7 +151,10 @@ async fn a_state_machine_that_fails_stops_the_acknowledgements_and_says_why() {
     let refused = group.propose(Bytes::from_static(b"later")).await;
     assert!(matches!(refused, Err(ProposeError::Storage(_))), "{refused:?}");
     assert!(group.status().failed.is_some_and(|why| why.contains("poison")));
+    assert!(!group.status().stopped_by_full_disk);
     healthy.propose(Bytes::from_static(b"other group")).await.unwrap();
+    healthy.propose(Bytes::from_static(common::OVERFLOW)).await.unwrap_err();
+    assert!(healthy.status().stopped_by_full_disk, "{:?}", healthy.status());
     node.shutdown().await.unwrap();
 }
 

@@ -85,7 +85,13 @@ impl Flaw {
             } => Self::of_algorithm(signature_algorithm_id),
             CertificateError::Other(OtherError(inner)) => match inner.downcast_ref::<Self>() {
                 Some(flaw) => flaw.clone(),
-                None if inner.to_string().contains("NameConstraintViolation") => Self::NotItsNames,
+                None if matches!(
+                    inner.downcast_ref(),
+                    Some(webpki::Error::NameConstraintViolation)
+                ) =>
+                {
+                    Self::NotItsNames
+                }
                 None => Self::Other(inner.to_string()),
             },
             other => Self::Other(other.to_string()),

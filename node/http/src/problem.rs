@@ -32,6 +32,9 @@ pub struct Problem {
     /// The field of the request that is to blame, where one is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
+    /// The address that another account already has, for `address_taken`. It is not sent to the client.
+    #[serde(skip)]
+    pub(crate) taken_address: Option<Box<str>>,
 }
 
 impl Problem {
@@ -43,6 +46,7 @@ impl Problem {
             message: message.into(),
             remedy: String::new(),
             field: None,
+            taken_address: None,
         }
     }
 
@@ -105,6 +109,7 @@ impl From<ChangeError> for Problem {
                     .remedy("Nothing was changed. Try again in a moment.")
             }
             ChangeError::Storage(text) => storage(&text),
+            ChangeError::DiskFull => storage("the disk is full"),
             read_only @ ChangeError::NoMajority(_) => {
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "read_only", read_only.to_string())
                     .remedy("Wait until the other nodes can be reached, or change it there.")
@@ -118,8 +123,10 @@ impl From<ChangeRefusal> for Problem {
         let message = refusal.to_string();
         let conflict = |code| Self::new(StatusCode::CONFLICT, code, message.clone());
         match refusal {
-            ChangeRefusal::AddressTaken { .. } => conflict("address_taken")
-                .remedy("Choose another name or address, or take it from its owner first."),
+            ChangeRefusal::AddressTaken { address, .. } => {
+                Self { taken_address: Some(address.into()), ..conflict("address_taken") }
+                    .remedy("Choose another name or address, or take it from its owner first.")
+            }
             ChangeRefusal::DomainTaken(_) => conflict("domain_taken").field("name"),
             ChangeRefusal::BadName(_) => {
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, "bad_name", message)

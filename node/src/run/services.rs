@@ -31,9 +31,6 @@ const DRAIN: Duration = Duration::from_secs(10);
 const WATCH: Duration = Duration::from_secs(5);
 /// Where the source of this program can be had (AGPL-3.0 §13): the pages lead there.
 const SOURCE: &str = "see the Source link of the web pages";
-/// What SQLite says when a disk is full. What the system says is not looked for: the log keeps space in reserve, so there it comes
-/// from a sync, which is final.
-const FULL: &str = "disk is full";
 /// How often the node's own certificate is renewed where it is about to expire.
 const RENEWAL: Duration = Duration::from_secs(24 * 3600);
 /// How long a node runs before it does what takes a processor for seconds and can wait.
@@ -530,7 +527,7 @@ fn https_port(config: &NodeConfig) -> u16 {
 /// Whether a group stands still because the disk was full, and there is room again. A failed sync is another
 /// matter: what it left behind is not known, and nothing is tried again by itself.
 fn has_room_again(node: &Node<'_>, parts: &Parts) -> bool {
-    let was_full = |status: GroupStatus| status.failed.is_some_and(|why| why.contains(FULL));
+    let was_full = |status: GroupStatus| status.stopped_by_full_disk;
     let free = || parts.env.disk.free_space(&node.layout.data).unwrap_or(0);
     groups(parts)().into_iter().any(was_full) && free() >= Rules::default().room
 }

@@ -430,6 +430,7 @@ impl From<ProposeError> for StoreError {
     fn from(error: ProposeError) -> Self {
         match error {
             ProposeError::Storage(text) => Self::Storage(text),
+            ProposeError::DiskFull => Self::Storage("the disk is full".into()),
             other => Self::Unavailable(other.to_string()),
         }
     }
@@ -438,7 +439,7 @@ impl From<ProposeError> for StoreError {
 impl From<MachineError> for StoreError {
     fn from(error: MachineError) -> Self {
         match error {
-            MachineError::Storage(text) => Self::Storage(text),
+            MachineError::Storage(text) | MachineError::DiskFull(text) => Self::Storage(text),
             MachineError::Corrupt(text) | MachineError::Damaged(text) => Self::Damaged(text),
         }
     }

@@ -23,8 +23,8 @@ fn a_full_disk_refuses_proposals_serves_reads_and_recovers() {
                 Err(error) => break error,
             }
         };
-        let full = matches!(&refused, ProposeError::Storage(why) if why.contains("full"));
-        assert!(full, "{refused}");
+        assert_eq!(refused, ProposeError::DiskFull);
+        assert!(groups[0].status().log_full);
         groups[0].read_barrier().await.unwrap();
         assert_eq!(groups[0].status().failed, None, "it is not broken");
         disk.set_capacity(1 << 20);
@@ -32,6 +32,7 @@ fn a_full_disk_refuses_proposals_serves_reads_and_recovers() {
             tokio::task::yield_now().await;
         }
         groups[1].propose(command()).await.unwrap();
+        assert!(!groups[0].status().is_disk_full());
         node.shutdown().await.unwrap();
     });
 }

@@ -16,6 +16,8 @@ const STEPS: &[Migration] = &[Migration::Changes(
 
 /// A command at which the state machine fails, as at a broken disk.
 pub const POISON: &[u8] = b"poison";
+/// A command that makes SQLite report a full disk.
+pub const OVERFLOW: &[u8] = b"overflow";
 
 /// Keeps every command; the answer is how many there are.
 pub struct Ledger(Database);
@@ -37,6 +39,10 @@ impl StateMachine for Ledger {
         for command in batch {
             if command.data == POISON {
                 return Err(MachineError::Storage("it met the poison".into()));
+            }
+            if command.data == OVERFLOW {
+                transaction.query_row("PRAGMA max_page_count = 1", [], |_| Ok(()))?;
+                transaction.execute("INSERT INTO entry VALUES (-1, zeroblob(1000000))", [])?;
             }
             transaction
                 .prepare_cached("INSERT INTO entry (position, data) VALUES (?1, ?2)")?

@@ -20,6 +20,9 @@ pub enum ParseError {
     /// CREATE with a special use that folders cannot have here (RFC 6154 §3).
     #[error("a folder can be for one of \\Drafts, \\Sent, \\Trash, \\Junk or \\Archive")]
     UseAttr,
+    /// The command name is not one that this server implements.
+    #[error("unknown command")]
+    UnknownCommand,
 }
 
 pub(super) type Result<T> = std::result::Result<T, ParseError>;

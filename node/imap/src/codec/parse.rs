@@ -11,8 +11,6 @@ use super::{
     limits, list, search, sort,
 };
 
-const UNKNOWN: ParseError = ParseError::Bad("unknown command");
-
 /// What is wrong with a command, and its tag where that can be told.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BadCommand {
@@ -47,7 +45,7 @@ pub fn parse(raw: &RawCommand) -> std::result::Result<Tagged, BadCommand> {
         Err(error) => {
             let text = match (verb.as_str(), cursor.blame()) {
                 ("" | "LOGIN" | "AUTHENTICATE", _) => error.to_string(),
-                (verb, _) if error == UNKNOWN => format!("{error} {verb}"),
+                (verb, _) if error == ParseError::UnknownCommand => format!("{error} {verb}"),
                 (verb, Some(word)) => format!("{verb}: {error} at \"{word}\""),
                 (verb, None) => format!("{verb}: {error} at the end"),
             };
@@ -134,7 +132,7 @@ fn message_command(name: &str, uid: bool, c: &mut Cursor<'_>) -> Result<Command>
         _ => {}
     }
     if !matches!(name, "FETCH" | "STORE" | "COPY" | "MOVE") {
-        return Err(UNKNOWN);
+        return Err(ParseError::UnknownCommand);
     }
     let set = c.sequence_set()?;
     c.space()?;

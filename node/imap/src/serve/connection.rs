@@ -322,7 +322,7 @@ impl Connection {
         self.bad_commands += 1;
         let tag = bad.tag.as_deref().unwrap_or("*");
         let (kind, code) = match &bad.error {
-            ParseError::Bad(_) => ("BAD", None),
+            ParseError::Bad(_) | ParseError::UnknownCommand => ("BAD", None),
             ParseError::BadCharset => ("NO", Some(Code::BadCharset.text())),
             ParseError::UseAttr => ("NO", Some(Code::UseAttr.text())),
         };

@@ -231,10 +231,10 @@ impl<'a> Judge<'a> {
 
     /// A refusal with its column and what to do.
     fn explain(&self, user: &User, problem: &Problem) -> String {
-        let column = match (&problem.field, problem.message.split_once(" belongs to ")) {
+        let column = match (&problem.field, &problem.taken_address) {
             (Some(field), _) if field == "password" => "password".to_owned(),
             (Some(field), _) => self.title(field),
-            (None, Some((address, _))) => self.column_of(user, address),
+            (None, Some(address)) => self.column_of(user, address),
             (None, None) => return format!("{}. {}", problem.message, problem.remedy),
         };
         format!("{column}: {}. {}", problem.message, problem.remedy)
