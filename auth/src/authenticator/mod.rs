@@ -163,7 +163,7 @@ impl Authenticator {
     }
 
     /// Makes a web session for a signed-on identity: an opaque token, replicated by its hash. Where the directory cannot
-    /// be written, because this side of the cluster has no majority, the session is kept on this node only.
+    /// be written, because this side of the cluster has no majority or the disk is full, the session is kept on this node only.
     pub async fn create_session(&self, identity: &Identity, seat: Seat) -> Result<String, Reason> {
         let made = self.inner.sessions.create(&identity.grant, seat, self.inner.now()).await;
         made.map_err(|error| Reason::DirectoryDown(error.to_string()))

@@ -163,7 +163,7 @@ impl Lockout {
             Subject::Account(_) | Subject::SecondFactor(_) => key::LOCKOUT_ACCOUNT,
             Subject::Network(_) => key::LOCKOUT_ADDRESS,
         });
-        let told = self.shared.count(subject);
+        let told = self.shared.count(subject, now);
         let mut state = self.state.lock();
         let here = state.fail(subject, now, length);
         let until = now.after(length);
@@ -296,6 +296,29 @@ mod tests {
             assert_eq!(reached.last(), Some(&locks), "{seconds:?}");
             assert!(reached[..reached.len() - 1].iter().all(|r| !r), "{seconds:?}");
         }
+    }
+
+    #[tokio::test]
+    async fn failures_that_cannot_be_written_to_a_full_disk_still_lock_the_account() {
+        let fake = crate::fake::Fake::new();
+        fake.disk_full.store(true, std::sync::atomic::Ordering::SeqCst);
+        let lockout = Lockout::new(fake);
+        let subject = Subject::Account(crate::fake::user("anna", None).id);
+        let fail = async |seconds: u64| {
+            let locked = lockout.fail(subject, Timestamp(seconds * 1000));
+            while !lockout.is_settled() {
+                tokio::task::yield_now().await;
+            }
+            locked
+        };
+        // These failures expire before the next ten, which reach the limit.
+        for _ in 0..2 {
+            assert!(!fail(0).await);
+        }
+        for attempt in 1..=10 {
+            assert_eq!(fail(1_000).await, attempt == 10, "attempt {attempt}");
+        }
+        assert!(lockout.is_locked(subject, Timestamp(1_001_000)));
     }
 
     #[test]

@@ -1,7 +1,8 @@
 //! Web sessions: an opaque token, replicated by its hash, so that every node knows it and no backup holds it.
 //!
 //! A site without a majority cannot write the directory, and its people sign on all the same: their sessions are kept
-//! on the node that made them, as long as others, and are lost with a restart of it.
+//! on the node that made them, as long as others, and are lost with a restart of it. The same applies while the disk is
+//! full, so that an administrator can sign in and see the problem.
 
 mod local;
 mod terms;
@@ -165,10 +166,12 @@ impl Sessions {
         };
         let key = hash(&plain);
         self.own.lock().remove(&key);
+        let account = session.grant.account;
         if self.people.ephemeral(SPACE, &key).is_none() {
+            // A write that timed out may be committed but not applied here, for example because this node's disk is full.
+            let _ = self.put((SPACE, &key), None, now, account).await;
             return Ok(());
         }
-        let account = session.grant.account;
         let ended = self.put((SPACE, &key), None, now, account).await;
         match &ended {
             Ok(()) => self.make_up(now).await,
@@ -226,7 +229,7 @@ fn hash(token: &[u8; TOKEN_LEN]) -> Key {
 /// here is sure any more.
 fn may_stay_here(error: &ChangeError) -> bool {
     match error {
-        ChangeError::NoMajority(_) | ChangeError::Unavailable(_) => true,
+        ChangeError::NoMajority(_) | ChangeError::Unavailable(_) | ChangeError::DiskFull => true,
         ChangeError::Refused(_) | ChangeError::Storage(_) => false,
     }
 }
@@ -288,15 +291,31 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn sign_in_and_sign_out_work_on_a_full_disk() {
+        let (fake, [node, _], replicated, now) = begun(SEAT).await;
+        let session = node.find(&replicated, now).unwrap().grant;
+        fake.disk_full.store(true, std::sync::atomic::Ordering::SeqCst);
+        let local = node.create(&session, SEAT, now).await.unwrap();
+        for token in [local, replicated] {
+            assert!(node.holding(&token, SEAT.address, now).is_some());
+            let _ = node.end(&token, now).await;
+            assert!(node.holding(&token, SEAT.address, now).is_none());
+        }
+    }
+
+    #[tokio::test]
     async fn a_directory_that_does_not_answer_delays_a_sign_on_by_two_seconds_at_most() {
         let fake = Fake::new();
         fake.set_silent(true);
-        let sessions = Sessions::new(fake);
+        let sessions = Sessions::new(fake.clone());
         let began = std::time::Instant::now();
         let session = grant(user("anna", None).id);
         let token = sessions.create(&session, SEAT, Timestamp(0)).await.unwrap();
         assert!(began.elapsed() < PATIENCE + Duration::from_secs(2));
         assert!(sessions.find(&token, Timestamp(1)).is_some());
+        fake.set_silent(false);
+        sessions.end(&token, Timestamp(1)).await.unwrap();
+        assert_eq!(*fake.writes.lock(), 2, "sign-out must revoke a write that may have succeeded");
     }
 
     /// Two nodes and a session of anna's that begins now.

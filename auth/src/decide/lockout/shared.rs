@@ -29,6 +29,8 @@ const PAUSE: Duration = Duration::from_millis(50);
 const MAX_WAITING: usize = 1_024;
 /// Most steps that are remembered as forgiven while the directory still has them.
 const MAX_FORGIVEN: usize = 65_536;
+/// Maximum number of subjects with unwritten steps. Beyond it, the caller keeps counting failures itself.
+const MAX_UNWRITTEN: usize = 1_024;
 
 /// A step. The tag is random: it is counted once while it is under way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,6 +55,8 @@ impl Told {
 struct State {
     /// Steps that the directory may not have yet.
     under_way: HashMap<Subject, Vec<Told>>,
+    /// Steps that could not be written, for example on a full disk. Each counts on this node until its expiry time.
+    unwritten: HashMap<Subject, Vec<(Told, Timestamp)>>,
     /// Tags of steps that count no longer, though the directory may still have them.
     forgiven: HashSet<u64>,
 }
@@ -99,10 +103,15 @@ impl Shared {
     }
 
     /// Failures of all nodes, as far as they were told.
-    pub(super) fn count(&self, subject: Subject) -> u64 {
+    pub(super) fn count(&self, subject: Subject, now: Timestamp) -> u64 {
         let written = written(&*self.people, subject);
-        let state = self.state.lock();
-        let here = state.under_way.get(&subject).into_iter().flatten();
+        let mut state = self.state.lock();
+        state.unwritten.retain(|_, steps| {
+            steps.retain(|(_, until)| *until > now);
+            !steps.is_empty()
+        });
+        let unwritten = state.unwritten.get(&subject).into_iter().flatten().map(|(told, _)| told);
+        let here = state.under_way.get(&subject).into_iter().flatten().chain(unwritten);
         let known = |told: &&Told| written.iter().any(|(_, one)| one.tag == told.tag);
         let counts = written.iter().filter(|(_, told)| !state.forgiven.contains(&told.tag));
         let sum = counts.map(|(_, told)| told.weight).sum::<u64>();
@@ -116,7 +125,8 @@ impl Shared {
         }
         let told = Told { tag: rand::random(), weight };
         let mut state = self.state.lock();
-        let sent = self.queue.try_send((subject, told, until)).is_ok();
+        let sent = state.unwritten.len() < MAX_UNWRITTEN
+            && self.queue.try_send((subject, told, until)).is_ok();
         if sent {
             state.under_way.entry(subject).or_default().push(told);
         }
@@ -128,6 +138,7 @@ impl Shared {
         let written = written(&*self.people, subject);
         let mut state = self.state.lock();
         state.under_way.remove(&subject);
+        state.unwritten.remove(&subject);
         if state.forgiven.len() + written.len() > MAX_FORGIVEN {
             state.forgiven.clear();
         }
@@ -180,7 +191,14 @@ async fn tell_all(
         }
         // once it is written, the index here shows it
         let key = write(&*people, subject, told, until).await;
-        let counts = state.lock().arrived(subject, told);
+        let counts = {
+            let mut state = state.lock();
+            let counts = state.arrived(subject, told);
+            if counts && key.is_none() {
+                state.unwritten.entry(subject).or_default().push((told, until));
+            }
+            counts
+        };
         if let (Some(key), false) = (key, counts) {
             let _ = people.change(actor(), remove(key)).await;
         }

@@ -197,18 +197,20 @@ pub(crate) async fn start_session(
     Ok(([(header::SET_COOKIE, cookie)], Json(view(context, &caller))).into_response())
 }
 
-/// Writes a sign-on into the audit log. A site without a majority keeps its sign-on: then the node's log has to do.
+/// Writes a sign-in into the audit log. Without a majority, or on a full disk, the sign-in succeeds and only the node's log
+/// records it.
 async fn note(context: &Context, caller: &Caller, text: String) -> Result<(), Problem> {
     tracing::info!(target: "security", who = ?caller.actor, what = ?text, "administration");
     if !context.directory.has_quorum() {
         return Ok(());
     }
     match context.directory.change(caller.actor.clone(), Change::Audit(text)).await {
-        Err(ChangeError::NoMajority(_) | ChangeError::Unavailable(_)) => {
-            tracing::warn!(target: "security", who = ?caller.actor, "not in the audit log");
+        Ok(()) => Ok(()),
+        Err(ChangeError::Refused(refusal)) => Err(refusal.into()),
+        Err(error) => {
+            tracing::warn!(target: "security", who = ?caller.actor, %error, "not in the audit log");
             Ok(())
         }
-        other => Ok(other?),
     }
 }
 
