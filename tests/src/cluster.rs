@@ -306,7 +306,8 @@ impl TestCluster {
         })
     }
 
-    /// Waits until all running nodes say that every group has its voters, and every replica has everything.
+    /// Waits until all running nodes say that every group has its voters, that no membership change is unfinished, and that
+    /// every replica is complete.
     pub fn wait_until_whole(&self) -> Result<()> {
         for number in self.running() {
             wait(PATIENCE, || match self.missing(number)? {
@@ -314,14 +315,6 @@ impl TestCluster {
                 problems => bail!("node {number} says: {}", problems.join(", ")),
             })
             .with_context(|| format!("the cluster does not become whole:\n{}", self.logs()))?;
-        }
-        // A change of the voters that lost its leader half way needs the old voters until it is ended, within ten seconds. No status
-        // shows that, and only a machine that is too busy has it.
-        let is_cut = |line: &str| {
-            line.contains("not done yet") && line.contains("they have everything and can vote")
-        };
-        if self.running().into_iter().any(|number| self.node(number).log().lines().any(is_cut)) {
-            std::thread::sleep(Duration::from_secs(12));
         }
         Ok(())
     }
@@ -354,6 +347,9 @@ impl TestCluster {
         if domain["quorum"] != true {
             problems.push("the domain group has no majority".to_owned());
         }
+        if !domain["membership_change"].is_null() {
+            problems.push("the domain group has an unfinished membership change".to_owned());
+        }
         let voters = domain["voters"].as_array().map_or(0, Vec::len);
         if voters < running.min(5) - usize::from(running.is_multiple_of(2) && running < 5) {
             problems.push(format!("the domain group has {voters} voters"));
@@ -367,6 +363,9 @@ impl TestCluster {
             let replicas = store["replicas"].as_array().map(Vec::as_slice).unwrap_or_default();
             if store["quorum"] != true || store["leader"].is_null() {
                 problems.push(format!("store {name} is not led"));
+            }
+            if !store["membership_change"].is_null() {
+                problems.push(format!("store {name} has an unfinished membership change"));
             }
             if (replicas.len() as u64) < store["wanted"].as_u64().unwrap_or(1).min(running as u64) {
                 problems.push(format!("store {name} has {} replicas", replicas.len()));

@@ -121,6 +121,27 @@ impl TestNode {
         text + &self.options.more_answers
     }
 
+    /// The response body of an unauthenticated `GET` on the administration port, such as `/metrics`.
+    pub fn get(&self, path: &str) -> Result<String> {
+        let url = format!("https://{}{path}", self.port("admin"));
+        let output = Command::new("curl").args(["--silent", "--insecure", &url]).output()?;
+        Ok(String::from_utf8(output.stdout)?)
+    }
+
+    /// Waits until `posthouse status` lists `problem`, or no longer lists it, and `/metrics` contains the line `metric`.
+    pub fn wait_for_health(&self, problem: &str, listed: bool, metric: &str) -> Result<()> {
+        crate::cluster::wait(crate::cluster::PATIENCE, || {
+            let status = self.json(["status"])?;
+            let mut problems = status["problems"].as_array().into_iter().flatten();
+            let found = problems.find(|one| one["message"] == problem);
+            anyhow::ensure!(found.is_some() == listed, "{problem}: {}", status["problems"]);
+            anyhow::ensure!(found.is_none_or(|one| one["grave"] == true && one["remedy"] != ""));
+            let metrics = self.get("/metrics")?;
+            anyhow::ensure!(metrics.lines().any(|line| line == metric), "{metric}: {metrics}");
+            Ok(())
+        })
+    }
+
     /// Starts the program again after [`TestNode::kill`] or [`TestNode::stop`], on the same data.
     pub fn spawn(&mut self) -> Result<()> {
         ensure!(self.child.is_none(), "the node runs already");

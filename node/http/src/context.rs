@@ -17,11 +17,11 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 pub use backups::{BackupBytes, BackupControl, Backups, LastBackup, NoBackups, WantedBackup};
-pub use cluster::{ClusterControl, ClusterError, ClusterResult, NoCluster};
+pub use cluster::{ClusterControl, ClusterError, ClusterResult, NoCluster, PeerHealth};
 pub use cluster_types::{
     AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterOrder, ClusterOutcome,
     ClusterPlan, ClusterReplica, ClusterStatus, ClusterStore, DomainGroupView, InviteState,
-    InviteView, MoveState, MoveView, NewInvite, PlannedAction, WaitingNode,
+    InviteView, MembershipChange, MoveState, MoveView, NewInvite, PlannedAction, WaitingNode,
 };
 
 pub use mail::{

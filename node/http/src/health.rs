@@ -9,8 +9,9 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
+use posthouse_cluster::GroupStatus;
 
-use crate::{Context, Need, Peer, Problem, access};
+use crate::{Context, Need, Peer, PeerHealth, Problem, access};
 
 /// The routes outside the API.
 pub(crate) fn router(context: Arc<Context>) -> Router {
@@ -21,14 +22,30 @@ pub(crate) fn router(context: Arc<Context>) -> Router {
         .with_state(context)
 }
 
-/// What is wrong is in the log and in the status, and told to this machine; strangers learn only which ports do not answer, as they
-/// would by trying.
+/// Describes the effect of a full disk on this node; `None` if the disk is not full.
+pub(crate) fn disk_full(context: &Context) -> Option<&'static str> {
+    let is_full = (context.groups)().iter().any(GroupStatus::is_disk_full);
+    is_full.then(|| match context.directory.is_alone() {
+        true => "the disk is full: new mail is being refused",
+        false => "the disk of this node is full: new mail is being refused unless another node can store it",
+    })
+}
+
+/// What is wrong is in the log and in the status, and told to this machine; remote clients learn only which ports do not answer and
+/// that a single node refuses mail, as they would by trying.
+///
+/// `?exclude=disk` skips the check for a full disk, for callers that test the software and not the capacity of its host.
 async fn ready(State(context): State<Arc<Context>>, request: Request) -> (StatusCode, String) {
     let (ready, silent) = ((context.ready)(), (context.silent)());
-    if ready.is_ok() && silent.is_empty() {
+    let checks_disk = request.uri().query() != Some("exclude=disk");
+    let disk_full = disk_full(&context).filter(|_| checks_disk);
+    if ready.is_ok() && silent.is_empty() && disk_full.is_none() {
         return (StatusCode::OK, "ready\n".to_owned());
     }
     let mut text = "not ready\n".to_owned();
+    if let Some(reason) = disk_full.filter(|_| is_local(&request) || context.directory.is_alone()) {
+        text += &format!("{reason}\n");
+    }
     if !is_local(&request) {
         for port in silent {
             text += &format!("{} does not listen on port {}\n", port.service, port.address.port());
@@ -57,5 +74,24 @@ async fn metrics(
             .check(Need::Read)?;
     }
     let kind = [(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")];
-    Ok((kind, (context.metrics)()).into_response())
+    Ok((kind, (context.metrics)() + &health_metrics(&context)).into_response())
+}
+
+/// Renders the gauges for disk and peer health. They bypass the metrics recorder, which would keep the series of a removed node
+/// forever.
+fn health_metrics(context: &Context) -> String {
+    let own = u8::from(disk_full(context).is_some());
+    let mut text = format!("# TYPE posthouse_disk_full gauge\nposthouse_disk_full {own}\n");
+    let peers = context.cluster.peers();
+    let mut gauge = |name: &str, value: fn(&PeerHealth) -> Option<bool>| {
+        text += &format!("# TYPE {name} gauge\n");
+        for peer in &peers {
+            if let Some(value) = value(peer).map(u8::from) {
+                text += &format!("{name}{{node=\"{}\",host={:?}}} {value}\n", peer.id, peer.host);
+            }
+        }
+    };
+    gauge("posthouse_peer_reachable", |peer| Some(peer.reachable));
+    gauge("posthouse_peer_disk_full", |peer| peer.disk_full);
+    text
 }

@@ -39,11 +39,12 @@ pub use context::{
     ClusterNode, ClusterNodeState, ClusterOrder, ClusterOutcome, ClusterPlan, ClusterReplica,
     ClusterResult, ClusterStatus, ClusterStore, Context, Correction, DnsRecordView,
     DomainGroupView, InstalledRelease, InviteState, InviteView, LastBackup, LogLine, LogLines,
-    LogSearch, MailControl, MailCount, MailReport, MembershipChange, MessageEvent, MessageList, MessageReason,
-    MessageSearch, MoveState, MoveView, NewInvite, NoBackups, NoCluster, NoMail, NoUpdates, PeerHealth,
-    NodeUpdate, OfferedUpdate, PlannedAction, RelayTest, RoundState, SilentPort, SourceControl,
-    SourceEntryPreview, SourceFieldPreview, SourceFinding, SourcePreview, SourcePreviewEntry,
-    SourceReport, UpdateControl, UpdateRound, UpdateStatus, WaitingNode, WantedBackup,
+    LogSearch, MailControl, MailCount, MailReport, MembershipChange, MessageEvent, MessageList,
+    MessageReason, MessageSearch, MoveState, MoveView, NewInvite, NoBackups, NoCluster, NoMail,
+    NoUpdates, NodeUpdate, OfferedUpdate, PeerHealth, PlannedAction, RelayTest, RoundState,
+    SilentPort, SourceControl, SourceEntryPreview, SourceFieldPreview, SourceFinding,
+    SourcePreview, SourcePreviewEntry, SourceReport, UpdateControl, UpdateRound, UpdateStatus,
+    WaitingNode, WantedBackup,
 };
 pub use discovery::discovery;
 pub use headers::REQUEST_HEADER;

@@ -138,9 +138,11 @@ async fn collect(
 }
 
 /// Whether the node says within `patience` that it is ready: it serves and its groups have leaders.
+///
+/// A full disk is ignored: the update trial uses this check, and rolling back a release would not free any space.
 pub async fn ready(layout: &Layout, patience: Duration) -> Result<()> {
     let client = Client::of(&layout.data)?;
-    let answer = client.request(Method::GET, "/readyz", "text/plain", Vec::new());
+    let answer = client.request(Method::GET, "/readyz?exclude=disk", "text/plain", Vec::new());
     let answer = tokio::time::timeout(patience, answer).await;
     answer.map_err(|_| anyhow!("it takes connections and does not answer"))?.map(drop)
 }

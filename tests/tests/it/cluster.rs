@@ -307,8 +307,15 @@ fn the_death_of_a_leader_and_a_cut_off_node_cost_nothing_that_was_acknowledged()
     cluster.kill(leader).unwrap();
     load.refresh(&cluster);
     load.wait_for(100, PATIENCE).unwrap();
+    let (survivor, host) = (leader % 3 + 1, TestCluster::host(leader));
+    let problem = format!("node {leader} ({host}) is unreachable");
+    let metric = |value: u8| {
+        format!("posthouse_peer_reachable{{node=\"{leader}\",host=\"{host}\"}} {value}")
+    };
+    cluster.node(survivor).wait_for_health(&problem, true, &metric(0)).unwrap();
     cluster.restart(leader).unwrap();
     load.refresh(&cluster);
+    cluster.node(survivor).wait_for_health(&problem, false, &metric(1)).unwrap();
     load.wait_for(100, PATIENCE).unwrap();
 
     // Cut off: the majority goes on, the minority says plainly that it cannot change settings.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use posthouse_tests::{
     checker::{Verdict, judge},
     cluster::{ClusterOptions, TestCluster},
-    load::{Load, LoadOptions, last_views},
+    load::{Endpoint, Load, LoadOptions, last_views},
     nemesis::{disk::Disk, moved_clock},
 };
 
@@ -100,7 +100,16 @@ fn a_store_whose_leader_has_no_room_is_led_elsewhere_until_there_is_room_again()
         assert!(reply.starts_with("250"), "node {node}: {reply}");
     }
     cluster.wait_for_inbox(2, "anna", &["by-1", "by-2", "by-3"]).unwrap();
+    let host = TestCluster::host(1);
+    let problem = format!("the disk of node 1 ({host}) is full");
+    let metric =
+        |value: u8| format!("posthouse_peer_disk_full{{node=\"1\",host=\"{host}\"}} {value}");
+    cluster.node(2).wait_for_health(&problem, true, &metric(1)).unwrap();
+    let web = Endpoint::of(&cluster, 1).unwrap().web(PATIENCE).unwrap();
+    let (_, _, status) = web.request("GET", "/api/v1/status", None).unwrap();
+    assert!(status.contains("the disk of this node is full"), "{status}");
     disk.free().unwrap();
+    cluster.node(2).wait_for_health(&problem, false, &metric(0)).unwrap();
     cluster.wait_for_leader(2, 1, |leader| leader == 1).unwrap();
     cluster.wait_for_inbox(1, "anna", &["by-1", "by-2", "by-3"]).unwrap();
 }

@@ -15,8 +15,9 @@ use std::{
 
 use posthouse_tests::{
     cluster::wait,
+    load::Web,
     node::{NodeOptions, PASSWORD, TestNode, was_killed},
-    wire::{Imap, Lines, Smtp},
+    wire::{Imap, Lines, Smtp, tls_config},
 };
 
 fn message(id: &str) -> String {
@@ -87,9 +88,7 @@ fn setting_up_twice_is_refused_and_changes_nothing() {
 
 /// What `/readyz` says to this machine.
 fn readiness(node: &TestNode) -> String {
-    let url = format!("https://{}/readyz", node.port("admin"));
-    let output = Command::new("curl").args(["--silent", "--insecure", &url]).output().unwrap();
-    String::from_utf8(output.stdout).unwrap()
+    node.get("/readyz").unwrap()
 }
 
 #[test]
@@ -384,6 +383,11 @@ fn a_full_disk_defers_mail_keeps_what_was_there_and_recovers() {
     assert!(refused.starts_with("452") || refused.starts_with("451"), "{refused}");
     assert!(imap(&node, "anna").message_ids("INBOX").unwrap().contains(&"before".to_owned()));
     node.wait_for_log(&["full"]).unwrap();
+    let problem = "the disk is full: new mail is being refused";
+    node.wait_for_health(problem, true, "posthouse_disk_full 1").unwrap();
+    assert!(readiness(&node).starts_with(&format!("not ready\n{problem}\n")));
+    assert_eq!(node.get("/readyz?exclude=disk").unwrap(), "ready\n");
+    check_sign_in_on_a_full_disk(&node, problem);
     fs::remove_file(&ballast).unwrap();
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {
@@ -396,6 +400,28 @@ fn a_full_disk_defers_mail_keeps_what_was_there_and_recovers() {
     }
     let ids = imap(&node, "anna").message_ids("INBOX").unwrap();
     assert!(ids.contains(&"after".to_owned()), "{ids:?}");
+    node.wait_for_health(problem, false, "posthouse_disk_full 0").unwrap();
+    assert_eq!(readiness(&node), "ready\n");
+}
+
+/// Checks that web sign-in, sign-out and lockout work on a node whose disk is full, and that the start page shows `problem`.
+fn check_sign_in_on_a_full_disk(node: &TestNode, problem: &str) {
+    let tls = tls_config(&node.ca()).unwrap();
+    let sign_in = |name: &str, password: &str| {
+        Web::sign_on_as(node.port("admin"), tls.clone(), Duration::from_secs(30), name, password)
+    };
+    let admin = sign_in("admin", PASSWORD).unwrap();
+    let (status, _, body) = admin.request("GET", "/api/v1/status", None).unwrap();
+    assert!(status == 200 && body.contains(problem), "{status} {body}");
+    assert_eq!(admin.request("DELETE", "/api/v1/session", None).unwrap().0, 204);
+    assert_eq!(admin.request("GET", "/api/v1/status", None).unwrap().0, 401);
+
+    let user = sign_in("bob", PASSWORD).unwrap();
+    assert_eq!(user.request("GET", "/jmap/session", None).unwrap().0, 200);
+    for _ in 0..10 {
+        assert!(sign_in("bob", "wrong").is_err());
+    }
+    assert!(sign_in("bob", PASSWORD).is_err(), "the account is not locked");
 }
 
 /// Flips a bit in the middle of the first place where `needle` stands in a file below `folder`; the file's name.

@@ -11,10 +11,13 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{credentials, join, queue, tls};
-use crate::Context;
+use crate::{Context, PeerHealth, health};
 
 /// Free space below which the administrator is warned, in bytes.
 const LOW_DISK: u64 = 2 << 30;
+/// The remedy for a full disk.
+const FREE_SPACE: &str = "Free at least 256 MiB on the data disk, or enlarge the disk. \
+    The node then accepts mail again by itself, and sending servers retry.";
 
 /// The state of the node.
 #[derive(Serialize, ToSchema)]
@@ -77,6 +80,8 @@ pub(crate) struct RaftGroup {
     checkpoint: u64,
     /// Why it no longer acknowledges, if so.
     failed: Option<String>,
+    /// Whether a full disk prevents this replica from accepting writes.
+    disk_full: bool,
 }
 
 /// Something that needs attention.
@@ -93,6 +98,7 @@ pub(crate) struct StatusProblem {
 impl From<GroupStatus> for RaftGroup {
     fn from(group: GroupStatus) -> Self {
         Self {
+            disk_full: group.is_disk_full(),
             id: group.id.0,
             name: group.name,
             leader: group.leader.map(|node| node.0),
@@ -111,10 +117,16 @@ pub(crate) async fn status(State(context): State<Arc<Context>>) -> Json<Status> 
     let groups: Vec<RaftGroup> = (context.groups)().into_iter().map(RaftGroup::from).collect();
     let disk_free = free_space(&context).await;
     let ready = (context.ready)();
-    let mut problems = problems(&context, &groups, disk_free);
+    let disk_full = health::disk_full(&context);
+    // A full disk is not also reported as nearly full.
+    let mut problems = problems(&context, &groups, disk_free.filter(|_| disk_full.is_none()));
     if let Err(why) = &ready {
         let remedy = "The error log of the node says more.".to_owned();
         problems.insert(0, StatusProblem { grave: true, message: why.clone(), remedy });
+    }
+    if let Some(message) = disk_full {
+        let (message, remedy) = (message.to_owned(), FREE_SPACE.to_owned());
+        problems.insert(0, StatusProblem { grave: true, message, remedy });
     }
     let silent = (context.silent)();
     problems.splice(
@@ -130,7 +142,7 @@ pub(crate) async fn status(State(context): State<Arc<Context>>) -> Json<Status> 
         host: context.host.clone(),
         now: context.env.clock.now().0,
         started: context.started.0,
-        ready: ready.is_ok() && silent.is_empty(),
+        ready: ready.is_ok() && silent.is_empty() && disk_full.is_none(),
         disk_free,
         counts: counts(&context).await,
         groups,
@@ -185,6 +197,18 @@ fn problems(context: &Context, groups: &[RaftGroup], disk_free: Option<u64>) -> 
                 format!("the group {} has no leader", group.name),
                 "Wait a moment; if it stays so, look at the other nodes.",
             );
+        }
+    }
+    for PeerHealth { id, host, reachable, disk_full } in context.cluster.peers() {
+        if !reachable {
+            add(
+                true,
+                format!("node {id} ({host}) is unreachable"),
+                "Start that node, or repair the network connection to it. If it is lost permanently, remove it on the \
+                 Cluster page. Until then, the failure of another node can interrupt service.",
+            );
+        } else if disk_full == Some(true) {
+            add(true, format!("the disk of node {id} ({host}) is full"), FREE_SPACE);
         }
     }
     for store in context.stores.all().into_iter().filter(|store| !context.stores.answers(*store)) {

@@ -29,6 +29,19 @@ pub enum ClusterError {
 /// What comes back from the cluster.
 pub type ClusterResult<T> = BoxFuture<Result<T, ClusterError>>;
 
+/// The health of another cluster member, as this node observes it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PeerHealth {
+    /// The node's ID.
+    pub id: u64,
+    /// The node's host name.
+    pub host: String,
+    /// Whether this node can reach it.
+    pub reachable: bool,
+    /// Whether its disk is full; `None` if it has not reported recently.
+    pub disk_full: Option<bool>,
+}
+
 /// The cluster as administrators see and steer it. Answers of every node are the same, whoever leads.
 pub trait ClusterControl: Send + Sync {
     /// Whether settings can be changed at this moment; the error says why not, as the rest of a sentence: `this node
@@ -37,6 +50,11 @@ pub trait ClusterControl: Send + Sync {
 
     /// The whole state. Asks the other nodes, waits at most two seconds for each and leaves unknown what none answered.
     fn status(&self) -> ClusterResult<ClusterStatus>;
+
+    /// The health of all other members. The call uses cached reports and never blocks.
+    fn peers(&self) -> Vec<PeerHealth> {
+        Vec::new()
+    }
 
     /// The newest failed sign-ons that the other nodes remember, only of `name` if given, at most `limit` of each; and which nodes did not
     /// answer within a second.

@@ -50,6 +50,17 @@ pub struct DomainGroupView {
     pub learners: Vec<u64>,
     /// Level of commands that all nodes understand.
     pub level: u32,
+    /// The membership change in progress, if any.
+    pub membership_change: Option<MembershipChange>,
+}
+
+/// An unfinished Raft membership change (joint consensus). Until it finishes, the group needs a majority of both sets of voters.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MembershipChange {
+    /// The voters before the change.
+    pub old_voters: Vec<u64>,
+    /// The voters after the change.
+    pub new_voters: Vec<u64>,
 }
 
 /// A node.
@@ -144,6 +155,8 @@ pub struct ClusterStore {
     pub bytes: u64,
     /// Whether a majority of its voters answers: mail is taken and changes are possible.
     pub quorum: bool,
+    /// The membership change in progress, if any.
+    pub membership_change: Option<MembershipChange>,
 }
 
 /// A replica of a store.

@@ -37,6 +37,7 @@ fn two_nodes() -> ClusterStatus {
             voters: vec![1],
             learners: vec![2],
             level: 2,
+            membership_change: None,
         },
         nodes: vec![node(1, "n1.example.test"), node(2, "n2.example.test")],
         matrix: vec![link(1, 2, true, Some(420)), link(2, 1, false, None)],
@@ -59,6 +60,7 @@ fn two_nodes() -> ClusterStatus {
             mailboxes: 7,
             bytes: 1536,
             quorum: true,
+            membership_change: None,
         }],
         planned: vec![PlannedAction {
             action: "store 2 gets a replica".into(),

@@ -6,7 +6,7 @@ use posthouse_cluster::{env::BoxFuture, join::InviteCode, network::Network};
 use posthouse_directory::{Actor, Change, ChangeError, Invite, key};
 use posthouse_http::{
     ClusterControl, ClusterError, ClusterOrder, ClusterOutcome, ClusterResult, ClusterStatus,
-    FailureList, InviteState, InviteView, MoveView, NewInvite,
+    FailureList, InviteState, InviteView, MoveView, NewInvite, PeerHealth,
 };
 use uuid::Uuid;
 
@@ -129,6 +129,20 @@ impl ClusterControl for Control {
     fn status(&self) -> ClusterResult<ClusterStatus> {
         let cluster = self.0.clone();
         Box::pin(async move { Ok(cluster.view().await) })
+    }
+
+    fn peers(&self) -> Vec<PeerHealth> {
+        let cluster = &self.0;
+        let nodes = cluster.parts.directory.nodes().into_iter();
+        let peers = nodes.filter(|node| node.is_member() && node.id != cluster.parts.node);
+        peers
+            .map(|node| PeerHealth {
+                id: node.id,
+                host: node.host.clone(),
+                reachable: cluster.is_reachable(node.id),
+                disk_full: cluster.heard(node.id).map(|status| status.is_disk_full()),
+            })
+            .collect()
     }
 
     fn failures(&self, name: Option<String>, limit: usize) -> BoxFuture<FailureList> {

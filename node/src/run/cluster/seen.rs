@@ -7,6 +7,7 @@ use std::{
 };
 
 use posthouse_cluster::{Group, GroupId, GroupStatus, MemberStatus, Members, NodeId, Timestamp};
+use posthouse_http::MembershipChange;
 use serde::{Deserialize, Serialize};
 
 use super::status::{NodeStatus, ReplicaStatus};
@@ -136,6 +137,24 @@ impl Seen {
         self.members.iter().find(|member| member.node.0 == node)
     }
 
+    /// The unfinished membership change of `group`, which this view describes. A change is unfinished while any member still has
+    /// the joint configuration: if the leader failed, that member would need both majorities.
+    pub(super) fn membership_change(
+        &self,
+        group: GroupId,
+        said: &Said,
+    ) -> Option<MembershipChange> {
+        let reports = self.members.iter().filter_map(|member| said.get(&member.node.0));
+        let replicas = reports.flat_map(|node| &node.groups).filter(|status| status.id == group);
+        let numbers = |set: &BTreeSet<NodeId>| set.iter().map(|node| node.0).collect();
+        replicas.map(|status| status.known.changing.as_slice()).find_map(|sets| match sets {
+            [old, .., new] => {
+                Some(MembershipChange { old_voters: numbers(old), new_voters: numbers(new) })
+            }
+            _ => None,
+        })
+    }
+
     /// Numbers of those that vote, or of those that do not.
     pub(super) fn numbers(&self, voter: bool) -> Vec<u64> {
         let wanted = self.members.iter().filter(|member| member.voter == voter);
@@ -187,6 +206,28 @@ mod tests {
             assert_eq!((seen.numbers(true), seen.numbers(false)), (vec![1], vec![2, 3]));
             assert_eq!([1, 2, 3].map(|node| seen.member(node).unwrap().lag), lags);
             assert_eq!(seen.member(2).unwrap().last_change, Some(Timestamp(two.1)));
+        }
+    }
+
+    #[test]
+    fn a_membership_change_is_unfinished_while_any_member_has_the_joint_configuration() {
+        let wanted = MembershipChange { old_voters: vec![1], new_voters: vec![1, 2, 3] };
+        // Node 1 leads, and node 4 is no longer a member.
+        for (joint_on, unfinished) in [(0, false), (1, true), (2, true), (4, false)] {
+            let report = |node: u64| {
+                let mut group = GroupStatus { id: STORE, quorum: true, ..GroupStatus::default() };
+                if node == 1 {
+                    let member = |id| MemberStatus { node: NodeId(id), ..MemberStatus::default() };
+                    group.members = (1..=3).map(member).collect();
+                }
+                if node == joint_on {
+                    group.known.changing = vec![[NodeId(1)].into(), [1, 2, 3].map(NodeId).into()];
+                }
+                (node, NodeStatus { groups: vec![group], ..NodeStatus::default() })
+            };
+            let said: Said = (1..=4).map(report).collect();
+            let change = Seen::of(STORE, &said).membership_change(STORE, &said);
+            assert_eq!(change.as_ref(), unfinished.then_some(&wanted), "node {joint_on}");
         }
     }
 

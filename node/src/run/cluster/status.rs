@@ -11,6 +11,7 @@ use posthouse_cluster::{
     GroupId, GroupStatus, NodeId, Timestamp,
     env::BoxFuture,
     network::{Handler, LinkError, Network, PeerState, Service},
+    placement::Rules,
 };
 use posthouse_directory::SourceId;
 use posthouse_http::MessageSearch;
@@ -116,6 +117,14 @@ pub(super) struct NodeStatus {
     /// What is wrong with its databases, in words. Older programs do not say it.
     #[serde(default)]
     pub(super) damages: Vec<String>,
+}
+
+impl NodeStatus {
+    /// Whether a full disk prevents the node from accepting writes. Earlier releases report only their free space.
+    pub(super) fn is_disk_full(&self) -> bool {
+        self.groups.iter().any(GroupStatus::is_disk_full)
+            || (self.disk_total > 0 && self.disk_free < Rules::default().low_disk)
+    }
 }
 
 /// A replica of a store on a node.
@@ -325,6 +334,20 @@ mod tests {
             peers: vec![PeerState::default()],
             moves: vec![Progress::default()],
             ..NodeStatus::default()
+        }
+    }
+
+    #[test]
+    fn a_full_disk_is_recognized_in_the_status_of_any_release() {
+        for (json, full) in [
+            (r#"{"disk_free":9000000000,"disk_total":9000000000,"groups":[{}]}"#, false),
+            (r#"{"disk_free":1000,"disk_total":9000000000,"groups":[{}]}"#, true),
+            (r#"{"groups":[{"log_full":true}]}"#, true),
+            (r#"{"groups":[{"stopped_by_full_disk":true}]}"#, true),
+            ("{}", false),
+        ] {
+            let status: NodeStatus = serde_json::from_str(json).unwrap();
+            assert_eq!(status.is_disk_full(), full, "{json}");
         }
     }
 

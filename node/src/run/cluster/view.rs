@@ -3,18 +3,19 @@
 use posthouse_cluster::{
     GroupId, NodeId,
     network::Network,
-    placement::{self, View},
+    placement::{self, Rules, View},
 };
 use posthouse_directory::{NodeInfo, NodeState, StoreInfo};
 use posthouse_http::{
     AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus,
-    ClusterStore, DomainGroupView, PlannedAction,
+    ClusterStore, DomainGroupView, MembershipChange, PlannedAction,
 };
 use posthouse_local::nearly_full;
 
 use super::{
     Cluster,
     seen::{Said, Seen, leader_of, replica_of},
+    status::NodeStatus,
 };
 
 /// Clock differences that deserve a warning, in milliseconds.
@@ -62,6 +63,7 @@ impl Cluster {
             voters: seen.numbers(true),
             learners: seen.numbers(false),
             level: self.parts.directory.level(),
+            membership_change: seen.membership_change(GroupId::DOMAIN, said),
         }
     }
 
@@ -89,6 +91,9 @@ impl Cluster {
         });
         let mut problems: Vec<String> = failed.collect();
         problems.extend(status.into_iter().flat_map(|status| status.damages.clone()));
+        if status.is_some_and(NodeStatus::is_disk_full) {
+            problems.push("its disk is full".into());
+        }
         if !reachable && node.is_member() {
             let why = peer.as_ref().and_then(|peer| peer.problem.clone());
             problems.push(why.unwrap_or_else(|| "it does not answer".into()));
@@ -151,6 +156,7 @@ impl Cluster {
             ),
             bytes: main.map_or(0, |replica| replica.bytes),
             quorum: leading.is_some(),
+            membership_change: seen.membership_change(group, said),
         }
     }
 
@@ -248,11 +254,18 @@ fn warnings(status: &ClusterStatus) -> Vec<String> {
         }
         if let (Some(free), Some(total)) = (node.disk_free, node.disk_total)
             && nearly_full(free, total)
+            && free >= Rules::default().low_disk
         {
             all.push(format!("{name}: its disk is nearly full ({} MiB left)", free >> 20));
         }
     }
+    if let Some(change) = &status.domain_group.membership_change {
+        all.push(unfinished_change("the directory", change));
+    }
     for store in &status.stores {
+        if let Some(change) = &store.membership_change {
+            all.push(unfinished_change(&format!("store {}", store.id), change));
+        }
         let whole = store.replicas.iter().filter(|replica| replica.complete).count();
         if store.quorum && whole < 2 && status.nodes.len() > 1 {
             all.push(format!("store {} has only one complete replica", store.id));
@@ -260,6 +273,15 @@ fn warnings(status: &ClusterStatus) -> Vec<String> {
         all.extend(votes_elsewhere(status, store));
     }
     all
+}
+
+/// The warning about an unfinished membership change of `group`.
+fn unfinished_change(group: &str, change: &MembershipChange) -> String {
+    let MembershipChange { old_voters, new_voters } = change;
+    format!(
+        "{group} has an unfinished membership change from voters {old_voters:?} to {new_voters:?} and needs a majority of \
+         both sets: do not stop any of these nodes until it finishes"
+    )
 }
 
 /// What is to be said of a store with mailboxes that a cut line between sites would stop.
@@ -285,6 +307,25 @@ fn votes_elsewhere(status: &ClusterStatus, store: &ClusterStore) -> Option<Strin
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_unfinished_membership_change_is_a_warning() {
+        let store = ClusterStore { id: 7, quorum: true, ..Default::default() };
+        let mut status =
+            ClusterStatus { settings_writable: true, stores: vec![store], ..Default::default() };
+        assert_eq!(warnings(&status), [""; 0]);
+        let change = MembershipChange { old_voters: vec![1], new_voters: vec![1, 2, 3] };
+        status.domain_group.membership_change = Some(change.clone());
+        status.stores[0].membership_change = Some(change);
+        let warnings = warnings(&status);
+        assert_eq!(warnings.len(), 2);
+        for (warning, group) in warnings.iter().zip(["the directory", "store 7"]) {
+            assert!(
+                warning.starts_with(group) && warning.contains("[1] to [1, 2, 3]"),
+                "{warning}"
+            );
+        }
+    }
 
     #[test]
     fn a_store_that_a_cut_line_would_stop_deserves_a_warning() {

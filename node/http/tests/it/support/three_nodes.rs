@@ -52,6 +52,7 @@ fn store(id: u64) -> ClusterStore {
         mailboxes: id * 120,
         bytes: id << 32,
         quorum: true,
+        membership_change: None,
     }
 }
 
@@ -76,6 +77,7 @@ pub fn answers() -> NoCluster {
             voters: vec![1, 2, 3],
             learners: Vec::new(),
             level: 2,
+            membership_change: None,
         },
         nodes: vec![node(1, "berlin"), node(2, "berlin"), node(3, "hamburg"), gone],
         matrix: pairs.filter(|(from, to)| from != to).map(|(from, to)| link(from, to)).collect(),

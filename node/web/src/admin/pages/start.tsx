@@ -103,6 +103,7 @@ function StatusView({ status }: { status: Schemas["Status"] }) {
 
 function GroupState({ group }: { group: Schemas["RaftGroup"] }) {
   if (group.failed) return <Badge color="red" variant="light">failed</Badge>;
+  if (group.disk_full) return <Badge color="red" variant="light">disk full</Badge>;
   if (group.leader === null || group.leader === undefined) return <Badge color="yellow" variant="light">no leader</Badge>;
   return <Group gap={6}><Badge color="green" variant="light">led by node {group.leader}</Badge></Group>;
 }

@@ -5264,6 +5264,7 @@ export interface components {
              * @description Mailboxes in it.
              */
             mailboxes: number;
+            membership_change?: components["schemas"]["MembershipChange"] | null;
             /** @description Whether a majority of its voters answers: mail is taken and changes are possible. */
             quorum: boolean;
             /** @description Its replicas. */
@@ -5479,6 +5480,12 @@ export interface components {
             /** @description Users in them. */
             users: number;
         };
+        /**
+         * @description The DKIM signatures that are added to mail sent through a relay host: `both` (RSA and Ed25519), `rsa` (one RSA signature that does
+         *     not cover Date and Message-ID, as Amazon SES requires) or `none`.
+         * @enum {string}
+         */
+        DkimSignatures: "both" | "rsa" | "none";
         /** @description A DNS record that a domain needs, and what there is. */
         DnsRecordView: {
             /** @description What there is. */
@@ -5515,6 +5522,7 @@ export interface components {
              * @description Level of commands that all nodes understand.
              */
             level: number;
+            membership_change?: components["schemas"]["MembershipChange"] | null;
             /** @description Whether a majority of the voters answers. */
             quorum: boolean;
             /** @description Nodes that vote. */
@@ -6336,6 +6344,13 @@ export interface components {
             add?: string[];
             /** @description Accounts to take out. */
             remove?: string[];
+        };
+        /** @description An unfinished Raft membership change (joint consensus). Until it finishes, the group needs a majority of both sets of voters. */
+        MembershipChange: {
+            /** @description The voters after the change. */
+            new_voters: number[];
+            /** @description The voters before the change. */
+            old_voters: number[];
         };
         /** @description A machine account. */
         MembershipView: {
@@ -7571,6 +7586,8 @@ export interface components {
              * @description Last index that is in a durable checkpoint.
              */
             checkpoint: number;
+            /** @description Whether a full disk prevents this replica from accepting writes. */
+            disk_full: boolean;
             /** @description Why it no longer acknowledges, if so. */
             failed?: string | null;
             /**
@@ -7616,6 +7633,8 @@ export interface components {
              * @default
              */
             ca: string;
+            /** @default null */
+            dkim: components["schemas"]["DkimSignatures"] | null;
             /**
              * @description Its name, which its certificate must have; empty: mail goes to the mail hosts of its domains.
              * @default
@@ -7664,6 +7683,8 @@ export interface components {
         RelayView: {
             /** @description Authorities that its certificate may come from (PEM); empty: the system's. */
             ca: string;
+            /** @description The DKIM signatures that are added to mail sent through this host. */
+            dkim: components["schemas"]["DkimSignatures"];
             /** @description Its name; empty: there is none. */
             host: string;
             /**
