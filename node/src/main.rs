@@ -5,6 +5,8 @@ mod certificates;
 mod cli;
 mod damaged;
 mod given_up;
+#[cfg(test)]
+mod golden;
 mod identity;
 mod join;
 mod keepalive;

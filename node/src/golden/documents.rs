@@ -1,0 +1,162 @@
+//! Pins the document spaces of the directory and the JSON that is stored in them.
+//!
+//! A line of `documents.txt` has the form `SPACE = JSON` or `SPACE/KIND = JSON`. Every stored
+//! sample must keep all its values when it is decoded and encoded again. When a type gains a
+//! field, its old samples stay, and samples with the new field are added.
+//!
+//! The generator cannot produce tagged enums, flattened fields or untyped JSON. The samples of
+//! such types are written by hand, with one sample for each variant.
+
+use std::collections::BTreeMap;
+
+use posthouse_archive as archive;
+use posthouse_auth as auth;
+use posthouse_directory::{self as directory, Change, Space};
+use posthouse_filter::rules;
+use posthouse_migration as migration;
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Map, Value};
+
+use super::{GoldenFile, assert_facts, finish, generator};
+
+/// The type of one kind of document.
+struct Format {
+    /// The suffix that distinguishes the kinds of one space in the golden file.
+    kind: &'static str,
+    generated: Option<Vec<Value>>,
+    reencode: fn(&str) -> serde_json::Result<Value>,
+}
+
+fn json<T: Serialize + DeserializeOwned>(kind: &'static str) -> Format {
+    let encode = |value| serde_json::to_value::<T>(value).unwrap();
+    let samples = generator::samples::<T>().ok();
+    Format {
+        kind,
+        generated: samples.map(|samples| samples.values.into_values().map(encode).collect()),
+        reencode: |text| serde_json::to_value(serde_json::from_str::<T>(text)?),
+    }
+}
+
+/// The match is exhaustive, so a new space does not compile until it is listed here.
+fn formats(space: Space) -> Vec<Format> {
+    match space {
+        Space::Credential => vec![
+            json::<auth::stored::AppPassword>("/app password"),
+            json::<auth::RegisteredCertificate>("/certificate"),
+            json::<auth::stored::NtHash>("/nt hash"),
+            json::<auth::stored::PasswordRecord>("/password"),
+            json::<auth::stored::ScramKeys>("/scram"),
+            json::<auth::stored::SessionEpoch>("/sessions"),
+            json::<auth::stored::Totp>("/totp"),
+        ],
+        Space::SourceOptions => vec![json::<posthouse_sources::SourceOptions>("")],
+        Space::LeaverPolicy => vec![json::<directory::LeaverPolicy>("")],
+        Space::Template => vec![json::<posthouse_http::stored::Template>("")],
+        Space::Machine => vec![json::<posthouse_sources::join::Machine>("")],
+        Space::AccessRule => vec![json::<auth::AccessRule>("")],
+        Space::Proxy => vec![json::<auth::stored::Proxy>("")],
+        Space::MailLimits => vec![json::<directory::MailLimits>("")],
+        Space::Succession => vec![json::<directory::Succession>("")],
+        Space::SendAs => vec![json::<directory::SendAs>("")],
+        Space::FromSource => vec![json::<directory::FromSource>("")],
+        Space::Writers => vec![json::<directory::Writers>("")],
+        Space::Relay | Space::Elsewhere => vec![json::<directory::Relay>("")],
+        Space::SenderList => vec![json::<rules::SenderList>("")],
+        Space::MailRules => vec![json::<Vec<rules::MailRule>>("")],
+        Space::Script => vec![
+            json::<rules::Stored>(""),
+            json::<posthouse_jmap::stored::SieveScript>("/jmap"),
+            // The rule editor stores its state inside the script that it generates.
+            json::<rules::UserRules>("/rule editor"),
+        ],
+        Space::Networks => vec![json::<directory::NetworkGroup>("")],
+        Space::Times => vec![json::<directory::TimeRange>("")],
+        Space::Pickup => vec![json::<directory::Pickup>("")],
+        Space::Share => vec![json::<directory::Access>("")],
+        Space::RoomStore => vec![json::<directory::StoreId>("")],
+        Space::Subscription | Space::NotSwitched => vec![json::<bool>("")],
+        // The server has no types for these documents.
+        Space::Deputy | Space::Identity | Space::Preferences => {
+            vec![json::<Map<String, Value>>("")]
+        }
+        Space::Booking => vec![json::<directory::Booking>("")],
+        Space::Publication => vec![json::<directory::Publication>("")],
+        Space::Appearance => vec![json::<directory::Appearance>(""), json::<String>("/logo")],
+        Space::Keeping => vec![json::<directory::Keeping>("")],
+        Space::KeptMailbox => {
+            vec![json::<directory::KeptMailbox>(""), json::<directory::StoreId>("/store")]
+        }
+        Space::Archive => vec![json::<archive::Rules>(""), json::<archive::Sealing>("/volume")],
+        Space::Hold => vec![json::<archive::Hold>("")],
+        Space::ArchiveRight => vec![json::<archive::Right>("")],
+        Space::BackupPlan => vec![json::<posthouse_backups::stored::Plan>("")],
+        Space::Migration => vec![
+            json::<migration::stored::KeptPlan>(""),
+            json::<migration::stored::KeptPerson>("/user"),
+        ],
+    }
+}
+
+#[test]
+fn spaces() {
+    let mut variants = generator::samples::<Space>().unwrap().values;
+    variants.retain(|position, _| !position.is_empty());
+    assert_eq!(Vec::from_iter(variants.into_values()), Space::ALL, "Space::ALL is incomplete");
+
+    let facts = Space::ALL.iter().enumerate().map(|(index, &space)| {
+        let level = Change::PutDocument { space, key: Vec::new(), value: None }.level();
+        format!("{index:02} {:?} level {level}", space.key())
+    });
+    assert_facts("document-spaces", facts.collect());
+}
+
+#[test]
+fn samples() {
+    let mut all = BTreeMap::new();
+    for &space in Space::ALL {
+        for format in formats(space) {
+            all.insert(format!("{}{}", space.key(), format.kind), format);
+        }
+    }
+
+    let mut file = GoldenFile::open("documents");
+    file.verify(|line| {
+        let (name, text) = line.split_once(" = ").ok_or("The line is malformed.")?;
+        let format = all.get(name).ok_or("No such kind of document exists.")?;
+        let encoded = (format.reencode)(text)
+            .map_err(|error| format!("The sample cannot be decoded: {error}."))?;
+        match contains(&encoded, &serde_json::from_str(text).unwrap()) {
+            true => Ok(()),
+            false => Err(format!("The sample is now encoded as {encoded}.")),
+        }
+    });
+    for (name, format) in all {
+        let prefix = format!("{name} = ");
+        let current = format.generated.unwrap_or_else(|| {
+            let stored = file.lines.iter().filter_map(|line| line.strip_prefix(&prefix));
+            stored.filter_map(|text| (format.reencode)(text).ok()).collect()
+        });
+        if current.is_empty() {
+            file.violations.push(format!("{prefix}\n    ^ A sample must be written by hand."));
+        }
+        for mut value in current {
+            assert_eq!((format.reencode)(&value.to_string()).unwrap(), value, "{name}");
+            value.sort_all_objects();
+            file.require(format!("{prefix}{value}"));
+        }
+    }
+    finish([file]);
+}
+
+/// Returns whether `new` equals `old` apart from additional object members.
+fn contains(new: &Value, old: &Value) -> bool {
+    match (new, old) {
+        (Value::Object(new), Value::Object(old)) => {
+            old.iter().all(|(key, old)| new.get(key).is_some_and(|new| contains(new, old)))
+        }
+        (Value::Array(new), Value::Array(old)) => {
+            new.len() == old.len() && new.iter().zip(old).all(|(new, old)| contains(new, old))
+        }
+        _ => new == old,
+    }
+}
