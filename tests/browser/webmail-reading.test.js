@@ -171,6 +171,45 @@ test("a conversation is whole, and what is done to it stays within the folder", 
   await prefer({ conversations: true });
 });
 
+test("Reply and Forward act on the expanded message, not on a later one that is collapsed", async () => {
+  await anna.put("Replies", { subject: "Quote", id: "quote", text: "The price is 900.", isRead: true });
+  await anna.put("sent", { subject: "Fwd: Quote", name: "Anna Example", from: "anna@example.test", to: "chen@example.test", answers: "quote", text: "Too expensive.", isRead: true });
+  const editor = page.locator(".compose");
+  const [original, forward] = ["Carla Weiss", "Anna Example"].map((name) => anna.shown.getByRole("article", { name: `Message from ${name}` }));
+  const labelled = (name) => anna.shown.locator(".mail-answers").getByRole("button", { name });
+  /** Checks the subject of the message that has just been started, and closes it. */
+  const started = async (subject) => {
+    assert.equal(await editor.getByLabel("Subject").inputValue(), subject);
+    await editor.getByLabel("Subject").press("Escape");
+    await editor.waitFor({ state: "detached" });
+  };
+  await anna.visit("Replies");
+  await anna.row(/Quote.*2 messages/).click();
+  await anna.text().getByText("The price is 900.").waitFor();
+  await shot(page, "webmail-reply-buttons");
+  await anna.keys("a");
+  await started("Re: Quote");
+  await labelled("Forward").click();
+  await started("Fwd: Quote");
+
+  await anna.shown.getByRole("button", { name: /Too expensive/ }).click();
+  await forward.waitFor();
+  await anna.keys("r");
+  await started("Re: Fwd: Quote");
+  for (const [name, subject] of [["Reply", "Re: Quote"], ["Reply all", "Re: Quote"], ["Forward", "Fwd: Quote"]]) {
+    await original.getByRole("button", { name, exact: true }).click();
+    await started(subject);
+  }
+  // The keys follow the focus into a message. In the list they act on the message of the row.
+  await original.locator("iframe").contentFrame().getByText("The price is 900.").click();
+  await anna.keys("r");
+  await started("Re: Quote");
+  await anna.button("Back to the list").click();
+  await hasFocus(anna.list);
+  await anna.keys("r");
+  await started("Re: Quote");
+});
+
 test("changes show before the node answers, go in order, and come back when it refuses", async () => {
   const [, second, first] = await anna.put("Waiting", { subject: "Three" }, { subject: "Two" }, { subject: "One" });
   await anna.visit("Waiting");

@@ -7,7 +7,6 @@ import { type Account, type Email, type Folder, folderOf, isUnread, type Rights 
 import type { Listing } from "./data/listing";
 import type { Choice } from "./list/choice";
 import { go, type Place } from "./place";
-import { shownOf } from "./reading/shown";
 
 export const ONE_PANE = "(width < 720px)";
 
@@ -52,11 +51,11 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
     if (!value && choice.count === 0) close();
     void markRead(value || choice.count > 0 || !emails ? target! : { account, emails: emails.slice(-1) }, value);
   });
-  const answering = (kind: "reply" | "all" | "forward") => () => {
-    const about = opened ?? current.at(-1);
-    const last = about && (listing.source.collapse ? shownOf(account, about) : [about]).filter(({ keywords }) => !keywords.$draft).at(-1);
-    if (last) compose({ kind, accountId: account.id, emailId: last.id });
-  };
+  // An open conversation handles these keys itself, because it knows which messages are expanded.
+  const answering = (kind: "reply" | "all" | "forward") => (place.emailId ? undefined : () => {
+    const email = listing.at(choice.index)?.email;
+    if (email && !email.keywords.$draft) compose({ kind, accountId: account.id, emailId: email.id });
+  });
   const show = (index: number, replace: boolean) => {
     const row = listing.at(index);
     choice.moveTo(index);

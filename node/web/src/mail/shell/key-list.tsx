@@ -15,7 +15,7 @@ const groups = (): [string, [string, string][]][] => [
   [t("Acting"), [
     ["x", t("Select")], ["e", t("Archive")], ["#", t("Delete")], ["!", t("Report as junk")], ["v", t("Move to…")], ["s", t("Star")],
     ["Shift I", t("Mark as read")], ["Shift U", t("Mark as unread")], ["z", t("Undo")], ["c", t("New message")], ["r", t("Reply")],
-    ["a", t("Reply to all")], ["f", t("Forward")], ["Ctrl Enter", t("Send")],
+    ["a", t("Reply all")], ["f", t("Forward")], ["Ctrl Enter", t("Send")],
   ]],
   [t("Calendar"), [["n", t("New event")], ["t", t("Today")], ["j", t("Later")], ["k", t("Earlier")], ["d", t("Day")], ["w", t("Week")], ["m", t("Month")], ["l", t("List")]]],
 ];

@@ -1,8 +1,9 @@
-import { memo, useEffect, useLayoutEffect, useRef, useState } from "react";
+import { Fragment, memo, useEffect, useLayoutEffect, useRef, useState } from "react";
 
 import { plural, t } from "../../../shared/language";
 import { compose } from "../../compose/open";
 import { Icon } from "../../shell/icon";
+import { useKeys } from "../../shell/keys";
 import { noteRead } from "../actions";
 import { type Account, type Email, isUnread } from "../data/account";
 import { subjectOf } from "../words";
@@ -12,6 +13,8 @@ import { Folded, Message } from "./message";
 
 /** Each message that is unfolded is a frame. Of more unread ones than these the rest stays folded, and unread. */
 const MOST = 10;
+
+type ReplyKind = "reply" | "all" | "forward";
 
 interface Props {
   account: Account;
@@ -32,7 +35,15 @@ export const Conversation = memo(function Conversation({ account, email, emails,
   const [unfolded, setUnfolded] = useState<Record<string, boolean>>({});
   const unread = emails.filter(isUnread).slice(0, MOST);
   const isUnfolded = (one: Email) => emails.length === 1 || (unfolded[one.id] ?? (one.id === email.id || unread.includes(one)));
-  const unfold = (one: Email, is: boolean) => setUnfolded({ ...unfolded, [one.id]: is });
+  const [lastExpanded, setLastExpanded] = useState<string>();
+  const unfold = (one: Email, is: boolean) => {
+    setUnfolded({ ...unfolded, [one.id]: is });
+    if (is) setLastExpanded(one.id);
+  };
+  const unfoldAll = () => {
+    setUnfolded(Object.fromEntries(emails.map(({ id }) => [id, true])));
+    setLastExpanded(undefined);
+  };
 
   const noted = useRef(new Set<string>());
   const toNote = isActive ? emails.filter((one) => isUnfolded(one) && !noted.current.has(one.id)) : [];
@@ -55,8 +66,15 @@ export const Conversation = memo(function Conversation({ account, email, emails,
     if (first && emails.length > 1) element.current!.scrollTop = first.offsetTop > element.current!.clientHeight / 2 ? first.offsetTop - 120 : 0;
   }, [isActive]);
 
-  const last = emails.filter(({ keywords }) => !keywords.$draft).at(-1);
-  const write = (kind: "reply" | "all" | "forward") => () => compose({ kind, accountId: account.id, emailId: last!.id });
+  // A collapsed message is never answered or forwarded: the user cannot see its recipients or its text.
+  const expanded = emails.filter((one) => isUnfolded(one) && !one.keywords.$draft);
+  const current = expanded.find(({ id }) => id === lastExpanded) ?? expanded.at(-1);
+  const write = (kind: ReplyKind, one: Email | undefined) => one && compose({ kind, accountId: account.id, emailId: one.id });
+  const shortcut = (kind: ReplyKind) => () => {
+    const focused = document.activeElement?.closest<HTMLElement>(".mail-message")?.dataset.email;
+    write(kind, expanded.find(({ id }) => id === focused) ?? current);
+  };
+  useKeys(isActive ? { r: shortcut("reply"), a: shortcut("all"), f: shortcut("forward") } : {});
   return (
     <div className="mail-conversation" ref={element} data-active={isActive || undefined} inert={!isActive}>
       <div className="mail-subject">
@@ -64,21 +82,25 @@ export const Conversation = memo(function Conversation({ account, email, emails,
         {emails.length > 1 && (
           <>
             <span>{plural(emails.length, "{n} message", "{n} messages")}</span>
-            {!emails.every(isUnfolded) && <button type="button" onClick={() => setUnfolded(Object.fromEntries(emails.map(({ id }) => [id, true])))}>{t("Unfold all")}</button>}
+            {!emails.every(isUnfolded) && <button type="button" onClick={unfoldAll}>{t("Unfold all")}</button>}
             <button type="button" onClick={() => print(viewAddress(account.id, email.id, { print: true, thread: true }))}>{t("Print all")}</button>
           </>
         )}
       </div>
-      {emails.map((one) => (isUnfolded(one)
-        ? <Message key={one.id} account={account} email={one} isActive={isActive} fold={emails.length > 1 ? () => unfold(one, false) : undefined} />
-        : <Folded key={one.id} email={one} unfold={() => { unfold(one, true); heading.current!.focus({ preventScroll: true }); }} />))}
-      {last && (
-        <div className="mail-answers">
-          <button type="button" className="shell-button" onClick={write("reply")}><Icon name="reply" size={18} />{t("Reply")}</button>
-          <button type="button" className="shell-button" onClick={write("all")}><Icon name="all" size={18} />{t("Reply to all")}</button>
-          <button type="button" className="shell-button" onClick={write("forward")}><Icon name="forward" size={18} />{t("Forward")}</button>
-        </div>
-      )}
+      {emails.map((one) => (
+        <Fragment key={one.id}>
+          {isUnfolded(one)
+            ? <Message account={account} email={one} isActive={isActive} fold={emails.length > 1 ? () => unfold(one, false) : undefined} />
+            : <Folded email={one} unfold={() => { unfold(one, true); heading.current!.focus({ preventScroll: true }); }} />}
+          {one === current && (
+            <div className="mail-answers">
+              <button type="button" className="shell-button" onClick={() => write("reply", one)}><Icon name="reply" size={18} />{t("Reply")}</button>
+              <button type="button" className="shell-button" onClick={() => write("all", one)}><Icon name="all" size={18} />{t("Reply all")}</button>
+              <button type="button" className="shell-button" onClick={() => write("forward", one)}><Icon name="forward" size={18} />{t("Forward")}</button>
+            </div>
+          )}
+        </Fragment>
+      ))}
     </div>
   );
 }, rests);

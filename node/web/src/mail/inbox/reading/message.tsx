@@ -96,13 +96,16 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
         <div className="mail-message-tools">
           <Tool icon="star" className="mail-star" label={t("Star this message")} aria-pressed={!!email.keywords.$flagged} disabled={!folder?.myRights.maySetKeywords}
             onClick={() => void toggleStar(account, [email])} />
+          {!email.keywords.$draft && (
+            <>
+              <Tool icon="reply" label={t("Reply")} onClick={write("reply")} />
+              <Tool icon="all" label={t("Reply all")} onClick={write("all")} />
+              <Tool icon="forward" label={t("Forward")} onClick={write("forward")} />
+            </>
+          )}
           <Menu position="bottom-end" shadow="md" withInitialFocusPlaceholder={false}>
             <Menu.Target><Tool icon="more" label={t("More for this message")} /></Menu.Target>
             <Menu.Dropdown>
-              <Menu.Item onClick={write("reply")}>{t("Reply")}</Menu.Item>
-              <Menu.Item onClick={write("all")}>{t("Reply to all")}</Menu.Item>
-              <Menu.Item onClick={write("forward")}>{t("Forward")}</Menu.Item>
-              <Menu.Divider />
               {fold && <Menu.Item onClick={fold}>{t("Fold")}</Menu.Item>}
               {folder?.myRights.maySetSeen && <Menu.Item onClick={() => void markRead(alone, false)}>{t("Mark as unread")}</Menu.Item>}
               {folder?.myRights.mayRemoveItems && (
