@@ -33,7 +33,9 @@ async function showBuild(context, folder) {
   await context.route(({ pathname }) => !/^\/(api|jmap|dav)\//.test(pathname), async (route) => {
     const path = join(folder, new URL(route.request().url()).pathname);
     if (existsSync(path) && statSync(path).isFile()) return route.fulfill({ path });
-    const response = await route.fetch({ maxRedirects: 0 });
+    let response = await route.fetch({ maxRedirects: 0 });
+    // Playwright does not intercept a redirected request, so the browser would get the node's own pages.
+    if (response.headers().location?.startsWith("/admin")) response = await route.fetch();
     const metas = (await response.text()).match(/<meta name="(csp-nonce|posthouse)"[^>]*>/g);
     if (!metas) return route.fulfill({ response });
     const page = readFileSync(join(folder, metas.length > 1 ? "mail.html" : "index.html"), "utf8");
