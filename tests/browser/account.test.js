@@ -186,6 +186,8 @@ test("whoever must choose a new password is asked for it at the sign-on", async 
   const ask = dialog.getByRole("switch", { name: /^Must choose a new password/ });
   await ask.click();
   await dialog.getByRole("switch", { name: /^Must choose a new password/, checked: true }).waitFor();
+  await dialog.getByRole("button", { name: "Save", exact: true }).click();
+  await dialog.waitFor({ state: "hidden" });
   await finish(tab);
 
   const user = await open(browser, URL);

@@ -27,6 +27,21 @@ async function search(page, text) {
   await page.getByPlaceholder("Search name, address, phone").fill(text);
 }
 
+/** Calls the API in the session of a tab and returns the body of the response. */
+async function callApi(tab, method, path, data) {
+  const response = await tab.context.request.fetch(`${URL}/api/v1${path}`, { method, data, headers: { "x-posthouse-request": "1" } });
+  assert.ok(response.ok(), `${method} ${path}: ${response.status()}`);
+  return response.status() === 204 ? undefined : response.json();
+}
+
+/** Makes the page refetch its data, as it does when the user returns to the browser tab later, and waits for the response for `path`. */
+async function refetch(page, path) {
+  await page.clock.setFixedTime((await page.evaluate(() => Date.now())) + 60_000);
+  const response = page.waitForResponse(`${URL}/api/v1${path}`);
+  await page.evaluate(() => dispatchEvent(new Event("visibilitychange")));
+  await (await response).finished();
+}
+
 async function removeOpened(page) {
   await page.getByRole("dialog").getByRole("button", { name: "Remove", exact: true }).click();
   await page.getByRole("dialog", { name: /^Remove .*\?$/ }).getByRole("button", { name: "Remove", exact: true }).click();
@@ -129,9 +144,129 @@ test("a user can be added, found, changed and removed", async () => {
   await dialog.getByRole("button", { name: "Choose a photo" }).waitFor({ state: "attached" });
   await dialog.getByRole("tab", { name: "Sign-on" }).click();
   await dialog.getByRole("switch", { name: "May sign on" }).click();
-  await dialog.getByText("Disabled because").waitFor({ state: "attached" });
+  await dialog.getByRole("button", { name: "Save" }).click();
+  await dialog.waitFor({ state: "hidden" });
+  await page.getByRole("button", { name: "Anna Berger" }).click();
+  await dialog.getByRole("tab", { name: "Sign-on" }).click();
+  await dialog.getByText("Disabled because").waitFor();
   await removeOpened(page);
   await page.getByText("Nothing matches").waitFor();
+  await finish(tab);
+});
+
+test("Save and Enter store every tab of the user dialog, and a refusal keeps the input", async () => {
+  const tab = await administrator();
+  const { page } = tab;
+  const [name, oldPassword, newPassword] = [`gerd-${RUN}`, "the old password 1", "the new password 2"];
+  const path = `/users/${(await callApi(tab, "POST", "/users", { name, password: oldPassword })).id}`;
+  const dialog = page.getByRole("dialog", { name });
+  const openTab = (title) => dialog.getByRole("tab", { name: title }).click();
+  const password = dialog.getByLabel("Password", { exact: true });
+  await go(page, "Users");
+  await search(page, name);
+  await page.getByRole("button", { name }).click();
+  await openTab("Sign-on");
+  await password.fill(newPassword);
+  await password.press("Enter");
+  await dialog.waitFor({ state: "hidden" });
+  const other = await browser.newContext({ ignoreHTTPSErrors: true });
+  const signIn = async (password) => (await other.request.post(`${URL}/api/v1/session`, { data: { name, password }, headers: { "x-posthouse-request": "1" } })).status();
+  assert.deepEqual([await signIn(newPassword), await signIn(oldPassword)], [200, 401]);
+  await other.close();
+
+  await page.getByRole("button", { name }).click();
+  await dialog.getByLabel("Description").fill("has left");
+  await openTab("Sign-on");
+  await password.fill("short");
+  await dialog.getByRole("combobox", { name: "Mail after leaving" }).click();
+  await page.getByRole("option", { name: "Forward it" }).click();
+  await dialog.getByLabel("Forward to").fill(NAME);
+  await dialog.getByRole("switch", { name: "May sign on" }).click();
+  // Escape closes only the topmost dialog.
+  await dialog.getByRole("button", { name: "Add an application password" }).click();
+  await page.getByLabel("What is it for?").press("Escape");
+  await page.getByLabel("What is it for?").waitFor({ state: "detached" });
+  await openTab("Sharing");
+  await dialog.getByLabel("New deputy").fill(NAME);
+  await openTab("Clean-out");
+  await dialog.getByLabel("Trash", { exact: true }).fill("14");
+  // A photo is stored immediately and changes the version of the user.
+  await openTab("Person");
+  await dialog.locator("input[type=file]").setInputFiles({ name: "gerd.png", mimeType: "image/png", buffer: PICTURE });
+  await dialog.getByRole("button", { name: "Remove the photo" }).waitFor();
+  await dialog.getByRole("button", { name: "Save", exact: true }).click();
+  await page.getByRole("button", { name: "Save the rules" }).click();
+  await dialog.getByRole("alert").getByText(/at least 10 characters/i).waitFor();
+  await openTab("Sign-on");
+  assert.equal(await password.inputValue(), "short");
+  await shot(page, "user-sign-on-refused");
+  await password.fill("a third password 3");
+  await password.press("Enter");
+  await dialog.waitFor({ state: "hidden" });
+  const [user, leaver, folders, keeping] = await Promise.all(["", "/leaver-mail", "/folders", "/keeping"].map((part) => callApi(tab, "GET", path + part)));
+  assert.deepEqual([user.description, user.enabled, leaver.mail, folders.deputies.length, keeping.set.trash], ["has left", false, "forward", 1, 14]);
+
+  // A concurrent change is not overwritten.
+  await page.getByRole("button", { name }).click();
+  await dialog.getByLabel("Description").fill("mine");
+  await callApi(tab, "PATCH", path, { quota_items: 5 });
+  await dialog.getByRole("button", { name: "Save", exact: true }).click();
+  await dialog.getByRole("alert").waitFor();
+  assert.deepEqual([await dialog.getByLabel("Description").inputValue(), (await callApi(tab, "GET", path)).quota_items], ["mine", 5]);
+  await callApi(tab, "DELETE", `${path}?remove_mailbox=true`);
+  await finish(tab);
+});
+
+test("Save stores the lists and the script of a domain, and shows why an entry is refused", async () => {
+  const tab = await administrator();
+  const { page } = tab;
+  const name = `branch-${RUN}.test`;
+  const path = `/domains/${(await callApi(tab, "POST", "/domains", { name })).id}`;
+  const dialog = page.getByRole("dialog");
+  await go(page, "Domains");
+  await page.getByRole("button", { name }).click();
+  await dialog.getByLabel("Description").fill("branch office");
+  await dialog.getByLabel("Never wanted").fill("not a domain");
+  await dialog.getByLabel("Script for the mail of its users").fill("keep;");
+  await dialog.getByLabel("Description").press("Enter");
+  await dialog.getByRole("alert").getByText("not a domain").waitFor();
+  await shot(page, "domain-refused");
+  await dialog.getByLabel("Never wanted").fill("spam.example");
+  await dialog.getByRole("button", { name: "Save", exact: true }).click();
+  await dialog.waitFor({ state: "hidden" });
+  const [domains, senders, script] = await Promise.all(["/domains", `${path}/senders`, `${path}/script`].map((one) => callApi(tab, "GET", one)));
+  assert.deepEqual([domains.find((one) => one.name === name).description, senders.block, script.text], ["branch office", ["spam.example"], "keep;"]);
+  await callApi(tab, "DELETE", path);
+  await finish(tab);
+});
+
+test("a name that was typed but not selected prevents saving, and a refetch keeps the input", async () => {
+  const tab = await administrator();
+  const { page } = tab;
+  const name = `crew-${RUN}`;
+  const path = `/groups/${(await callApi(tab, "POST", "/groups", { name })).id}`;
+  const dialog = page.getByRole("dialog");
+  const save = dialog.getByRole("button", { name: "Save", exact: true });
+  await go(page, "Groups");
+  await page.getByRole("button", { name }).click();
+  await dialog.getByLabel("Add a member").fill(NAME);
+  await dialog.getByLabel("Add a member").press("Enter");
+  await dialog.getByRole("alert").getByText("no entry was selected").waitFor();
+  await page.getByRole("option").first().click();
+  await callApi(tab, "PUT", path, { name, description: "changed elsewhere" });
+  await refetch(page, path);
+  await save.click();
+  await dialog.getByRole("alert").filter({ hasNotText: "no entry was selected" }).waitFor();
+  assert.equal(await dialog.getByRole("list", { name: "Members" }).getByRole("button").count(), 1);
+  await dialog.getByRole("button", { name: "Cancel" }).click();
+
+  // Without its group, this rule would apply to everybody.
+  await go(page, "Access rules");
+  await page.getByRole("button", { name: "Add a rule" }).click();
+  await dialog.getByLabel("For members of the group").fill(name);
+  await save.click();
+  await dialog.getByRole("alert").getByText(`contains “${name}”`).waitFor();
+  await callApi(tab, "DELETE", path);
   await finish(tab);
 });
 

@@ -52,6 +52,11 @@ test("an administrator decides about senders and writes a rule", async () => {
   await tab.page.getByLabel("Never wanted").fill("spam.example\nnot a domain");
   await tab.page.getByRole("button", { name: "Save", exact: true }).click();
   await tab.page.getByRole("alert").getByText("not a domain").waitFor();
+  // Leaving the page with unsaved input needs a confirmation.
+  const declined = tab.page.waitForEvent("dialog").then((question) => question.dismiss());
+  await tab.page.getByRole("link", { name: "Queue", exact: true }).click();
+  await declined;
+  assert.equal(await tab.page.getByLabel("Never wanted").inputValue(), "spam.example\nnot a domain");
   await tab.page.getByLabel("Never wanted").fill("spam.example");
   await tab.page.getByRole("button", { name: "Save", exact: true }).click();
   await tab.page.getByText("Saved", { exact: true }).waitFor();

@@ -172,6 +172,10 @@ test("a colleague and a room are invited at a time that all have, and the collea
   await show(anna, "week", day);
   await button("New event").click();
   await dialog.getByLabel("Title").fill("Budget");
+  await dialog.getByRole("combobox", { name: "Invite" }).fill("nobody");
+  // The event is not saved while a guest has been typed but not selected.
+  await button("Save").click();
+  await dialog.locator("input:invalid:focus").waitFor();
   await dialog.getByRole("combobox", { name: "Invite" }).fill("bo");
   await dialog.getByRole("option", { name: /Bob Example/ }).waitFor();
   await page.keyboard.press("Enter");
@@ -249,7 +253,12 @@ test("a calendar is shared: busy times, then reading, then writing, on the colle
   // New York has summer time already, Berlin not yet
   await add(anna, { calendarIds, title: "Launch", start: "2026-03-18T15:00:00" }, { calendarIds, title: "Doctor", start: "2026-03-19T15:00:00", privacy: "private" });
   await page.getByRole("menuitem", { name: "Share" }).click();
-  await dialog.getByRole("combobox", { name: "Share with" }).or(dialog.getByRole("textbox", { name: "Share with" })).fill("bob");
+  const shareWith = dialog.getByRole("combobox", { name: "Share with" }).or(dialog.getByRole("textbox", { name: "Share with" }));
+  await shareWith.fill("nobody");
+  await shareWith.blur();
+  await button("Done").click();
+  await dialog.getByText("Select an entry from the list or clear this field.").waitFor();
+  await shareWith.fill("bob");
   await page.getByRole("option", { name: /Bob Example/ }).click();
   const allow = async (level) => {
     await dialog.getByLabel("What Bob Example may do").selectOption(level);

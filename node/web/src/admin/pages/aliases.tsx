@@ -40,7 +40,7 @@ function Targets({ alias: { targets, dead_targets: dead } }: { alias: Alias }) {
 function Loader({ id, close }: { id?: string; close: () => void }) {
   const found = useFound("aliases", id, (at) => api("get", "/aliases/{id}", { at }), "Alias", close);
   if (!id) return <AliasEditor close={close} />;
-  return found.data ? <AliasEditor key={found.data.changed} before={found.data} close={close} /> : found.waiting;
+  return found.data ? <AliasEditor before={found.data} close={close} /> : found.waiting;
 }
 
 function AliasEditor({ before, close }: { before?: Alias; close: () => void }) {

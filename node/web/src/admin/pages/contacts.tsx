@@ -34,7 +34,7 @@ export function ContactsPage() {
 function Loader({ id, close }: { id?: string; close: () => void }) {
   const found = useFound("contacts", id, (at) => api("get", "/contacts/{id}", { at }), "Contact", close);
   if (!id) return <ContactEditor close={close} />;
-  return found.data ? <ContactEditor key={found.data.changed} before={found.data} close={close} /> : found.waiting;
+  return found.data ? <ContactEditor before={found.data} close={close} /> : found.waiting;
 }
 
 function ContactEditor({ before, close }: { before?: Contact; close: () => void }) {

@@ -1,12 +1,12 @@
-import { Group, Select, Stack, Switch, Text } from "@mantine/core";
-import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { Group, Select, Stack, Switch } from "@mantine/core";
+import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { AccountFields, AccountsPage, accountForm, accountInput, newAccount, PublishedSwitch } from "../parts/accounts";
 import { Editor } from "../../shared/parts/editor";
 import { ExportButton } from "../parts/export";
-import { ProblemAlert } from "../../shared/parts/feedback";
+import { useFound } from "../parts/found";
 import { chosenAccount, People } from "../parts/people";
 import { RemoveButton } from "../../shared/parts/remove";
 import { RIGHTS, rightsLabel, useRights } from "../../shared/session";
@@ -34,11 +34,8 @@ export function GroupsPage() {
 }
 
 function Existing({ id, close }: { id: string; close: () => void }) {
-  const query = useQuery({ queryKey: ["groups", id], queryFn: () => api("get", "/groups/{id}", { at: { id } }), gcTime: 0 });
-  if (!query.data) {
-    return <Editor title="Group" opened onClose={close}>{query.error ? <ProblemAlert error={query.error} /> : <Text>Loading …</Text>}</Editor>;
-  }
-  return <GroupEditor key={query.data.changed} before={query.data} close={close} />;
+  const found = useFound("groups", id, (at) => api("get", "/groups/{id}", { at }), "Group", close);
+  return found.data ? <GroupEditor before={found.data} close={close} /> : found.waiting;
 }
 
 const SENDERS = [

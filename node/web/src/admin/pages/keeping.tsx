@@ -5,6 +5,7 @@ import { useState } from "react";
 import { api } from "../../shared/api/client";
 import { when } from "../../shared/format";
 import { ProblemAlert } from "../../shared/parts/feedback";
+import { confirmDiscard } from "../../shared/parts/form";
 import { Page } from "../../shared/parts/page";
 import { useChange } from "../../shared/parts/sharing/home";
 import { useRights } from "../../shared/session";
@@ -17,7 +18,7 @@ export function KeepingPage() {
   const [domain, setDomain] = useState("all");
   return (
     <Page title="Bin and clean-out" about="How long deleted items can be recovered, and which mail is deleted by its age. A user's own rules, on the page of that user, count first; then those of the domain.">
-      <Select label="For" maw={420} value={domain} allowDeselect={false} onChange={(value) => setDomain(value ?? "all")}
+      <Select label="For" maw={420} value={domain} allowDeselect={false} onChange={(value) => value !== domain && confirmDiscard() && setDomain(value ?? "all")}
         data={[{ value: "all", label: "All domains" }, ...domains.map(({ id, name }) => ({ value: id, label: name }))]} />
       <Keeping at={domain === "all" ? "" : `/domains/${domain}`} readOnly={!rights.full} />
       {rights.read && <LastRun mayRun={rights.full} />}

@@ -42,7 +42,7 @@ function kind({ room, capacity }: Resource): string {
 function Loader({ id, close }: { id?: string; close: () => void }) {
   const found = useFound("resources", id, (at) => api("get", "/resources/{id}", { at }), "Room or equipment", close);
   if (!id) return <ResourceEditor close={close} />;
-  return found.data ? <ResourceEditor key={found.data.changed} before={found.data} close={close} /> : found.waiting;
+  return found.data ? <ResourceEditor before={found.data} close={close} /> : found.waiting;
 }
 
 function ResourceEditor({ before, close }: { before?: Resource; close: () => void }) {

@@ -69,7 +69,8 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
   const domains = useDomains().data ?? [];
   const [directory, setDirectory] = useState<DirectoryForm>(before ? form(before) : newDirectory);
   const [name, setName] = useState(before?.name ?? "");
-  const [mapping, setMapping] = useState(false);
+  // The mapping is not loaded until it is first expanded. Collapsing only hides it, so that its input is kept.
+  const [mapping, setMapping] = useState<boolean>();
   const [domain, setDomain] = useState<string | null>(before?.domain ?? null);
   const [threshold, setThreshold] = useState<number | string>(before?.removal_threshold_percent ?? 10);
   const [enabled, setEnabled] = useState(before?.enabled ?? true);
@@ -143,8 +144,8 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
           </Alert>
         )}
         {test.data && <Preview preview={test.data} />}
-        {before && <Button variant="subtle" onClick={() => setMapping(!mapping)} aria-expanded={mapping}>How it is mapped</Button>}
-        {before && mapping && <MappingPanel id={before.id} readOnly={readOnly} />}
+        {before && <Button variant="subtle" onClick={() => setMapping(!mapping)} aria-expanded={Boolean(mapping)}>How it is mapped</Button>}
+        {before && mapping !== undefined && <div hidden={!mapping}><MappingPanel id={before.id} readOnly={readOnly} /></div>}
       </Stack>
     </Editor>
   );

@@ -1,11 +1,14 @@
 import { Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import type { ReactNode } from "react";
+import { type ReactNode, useState } from "react";
 
 import { Editor } from "../../shared/parts/editor";
 import { ProblemAlert } from "../../shared/parts/feedback";
 
-/** Loads one thing for its dialog; until it is there, `waiting` is what to show. */
+/**
+ * Loads a record for its dialog; until it has arrived, `waiting` is what to show.
+ * `data` is the version that the form starts from, so that a refetch neither resets the input nor hides a concurrent change from the server's check.
+ */
 export function useFound<T>(
   kind: string,
   id: string | undefined,
@@ -13,11 +16,13 @@ export function useFound<T>(
   title: string,
   close: () => void,
 ): { data?: T; waiting: ReactNode } {
-  const query = useQuery({ queryKey: [kind, id], queryFn: () => load({ id: id ?? "" }), enabled: id !== undefined, gcTime: 0 });
+  const query = useQuery({ queryKey: [kind, id], queryFn: () => load({ id: id ?? "" }), enabled: id !== undefined, gcTime: 0, refetchOnMount: "always" });
+  const [data, setData] = useState<T>();
+  if (data === undefined && query.isFetchedAfterMount && query.isSuccess) setData(query.data);
   const waiting = (
     <Editor title={title} opened onClose={close}>
       {query.error ? <ProblemAlert error={query.error} /> : <Text role="status">Loading …</Text>}
     </Editor>
   );
-  return { data: query.data, waiting };
+  return { data, waiting };
 }

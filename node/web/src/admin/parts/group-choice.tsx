@@ -1,9 +1,11 @@
 import { MultiSelect } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
-import { useState } from "react";
+import { useRef, useState } from "react";
 
 import { api } from "../../shared/api/client";
+import { useSaveBlocker } from "../../shared/parts/form";
+import { unselected } from "./people";
 
 export interface ChosenGroup {
   id: string;
@@ -29,12 +31,20 @@ export function GroupChoice(props: {
     queryFn: () => api("get", "/groups", { query: { search: wanted, limit: 20 } }),
     placeholderData: keepPreviousData,
   });
+  useSaveBlocker(unselected(props.label, search));
+  // MultiSelect clears its text on blur. The text must stay, or clicking Save would store the form without the group.
+  const blurring = useRef(false);
+  const onSearchChange = (text: string) => {
+    if (!blurring.current) setSearch(text);
+    blurring.current = false;
+  };
   const offered = (found.data?.items ?? []).map(({ id, name }) => ({ id, name }));
   const known = [...props.groups, ...offered.filter((group) => !props.groups.some((one) => one.id === group.id))];
   return (
     <MultiSelect label={props.label} description={props.description} placeholder={props.groups.length === 0 ? props.placeholder : undefined}
       data={known.map((group) => ({ value: group.id, label: group.name || "a group that was removed" }))} value={props.groups.map((group) => group.id)}
       onChange={(ids) => props.set(known.filter((group) => ids.includes(group.id)))} maxValues={props.most} disabled={props.readOnly} error={props.error}
-      searchable searchValue={search} onSearchChange={setSearch} filter={({ options }) => options} nothingFoundMessage={found.isFetching ? "Searching …" : "No group matches"} />
+      searchable searchValue={search} onSearchChange={onSearchChange} onBlur={() => (blurring.current = true)}
+      filter={({ options }) => options} nothingFoundMessage={found.isFetching ? "Searching …" : "No group matches"} />
   );
 }

@@ -1,10 +1,10 @@
 import { Alert, Button, CloseButton, Group, NumberInput, SimpleGrid, Stack, Text, TextInput, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
+import { useRef } from "react";
 
 import { request, type Schemas } from "../../shared/api/client";
-import { staysOnEnter } from "../../shared/parts/bin/common";
 import { Confirm, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { useDraft, useSaveBlocker, useSection, useUnsavedWarning } from "../../shared/parts/form";
 import { Listing } from "../../shared/parts/listing";
 
 type View = Schemas["KeepingView"];
@@ -26,8 +26,10 @@ export function Keeping({ at, readOnly }: { at: KeepingAt; readOnly: boolean }) 
 
 function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view: View; readOnly: boolean }) {
   const queries = useQueryClient();
-  const [days, setDays] = useState<Record<string, Days>>({ bin: set.bin ?? "", ...Object.fromEntries(SPECIAL.map(([key]) => [key, set[key] ?? ""])) });
-  const [folders, setFolders] = useState<[string, Days][]>(Object.entries(set.folders ?? {}));
+  const [days, setDays, daysChanged] = useDraft<Record<string, Days>>({ bin: set.bin ?? "", ...Object.fromEntries(SPECIAL.map(([key]) => [key, set[key] ?? ""])) });
+  const [folders, setFolders, foldersChanged] = useDraft<[string, Days][]>(Object.entries(set.folders ?? {}));
+  // This tells the dialog's Save button, which waits for the preview, whether the user has confirmed it.
+  const onAnswer = useRef<(confirmed: boolean) => void>(undefined);
   const rules = {
     ...Object.fromEntries(Object.entries(days).map(([key, value]) => [key, value === "" ? null : Number(value)])),
     folders: Object.fromEntries(folders.filter(([, value]) => value !== "").map(([name, value]) => [name, Number(value)])),
@@ -38,10 +40,20 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
     onSuccess: async () => {
       trial.reset();
       await queries.invalidateQueries({ queryKey: ["keeping"] });
+      onAnswer.current?.(true);
     },
   });
+  const incomplete = folders.some(([, value]) => value === "");
+  useSaveBlocker(incomplete && "Enter the number of days for each folder on the Clean-out tab, or remove the folder.");
+  const saved = save.isSuccess && JSON.stringify(save.variables) === JSON.stringify(rules);
+  const changed = (daysChanged || foldersChanged) && !saved;
+  const inDialog = useSection(changed, async () => {
+    save.reset();
+    await trial.mutateAsync(rules);
+    return new Promise<boolean>((resolve) => (onAnswer.current = resolve));
+  });
+  useUnsavedWarning(changed && !inDialog);
   const field = (key: string) => ({
-    ...staysOnEnter,
     value: days[key], readOnly, min: 0, allowDecimal: false, allowNegative: false, hideControls: true, error: fieldError(trial.error, key),
     onChange: (value: Days) => setDays({ ...days, [key]: value }),
   });
@@ -58,7 +70,7 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
         <Title order={2} size="h5">Clean-out by age</Title>
         <Text size="sm" c="dimmed" maw={640}>
           Days after which messages are deleted, counted from when they came into the folder. Folders below follow the one above.
-          0 is never; an empty field is what it shows in grey. These rules are saved by their own button.
+          0 is never; an empty field is what it shows in grey.
         </Text>
       </div>
       <SimpleGrid cols={{ base: 2, sm: 4 }} maw={640}>
@@ -69,23 +81,23 @@ function Form({ at, view: { set, inherited }, readOnly }: { at: KeepingAt; view:
       {above.length > 0 && <Text size="sm">Set further up: {above.map(([name, value]) => `${name}: ${inWords(value)}`).join(", ")}.</Text>}
       {folders.map(([name, value], index) => (
         <Group key={index} align="flex-end" wrap="nowrap" maw={640}>
-          <TextInput {...staysOnEnter} label="Folder" placeholder="Lists/News" flex={3} value={name} readOnly={readOnly} onChange={(e) => setFolder(index, [e.currentTarget.value, value])} />
+          <TextInput label="Folder" placeholder="Lists/News" flex={3} value={name} readOnly={readOnly} onChange={(e) => setFolder(index, [e.currentTarget.value, value])} />
           <NumberInput label="Days" flex={1} value={value} readOnly={readOnly} min={0} allowDecimal={false} allowNegative={false} hideControls
-            {...staysOnEnter} error={value === "" && "0 is never"} onChange={(next) => setFolder(index, [name, next])} />
+            error={value === "" && "0 is never"} onChange={(next) => setFolder(index, [name, next])} />
           {!readOnly && <CloseButton mb={4} aria-label={`Remove the rule for ${name || "this folder"}`} onClick={() => setFolders(folders.filter((_, place) => place !== index))} />}
         </Group>
       ))}
       {!readOnly && (
         <Group>
           <Button variant="default" onClick={() => setFolders([...folders, ["", 90]])}>Add a folder</Button>
-          <Button loading={trial.isPending} disabled={folders.some(([, value]) => value === "")} onClick={() => { save.reset(); trial.mutate(rules); }}>Preview and save</Button>
+          {!inDialog && <Button loading={trial.isPending} disabled={incomplete} onClick={() => { save.reset(); trial.mutate(rules); }}>Preview and save</Button>}
         </Group>
       )}
-      <ProblemAlert error={trial.error} />
-      {save.isSuccess && JSON.stringify(save.variables) === JSON.stringify(rules) && <Alert color="green" role="status">The rules are saved.</Alert>}
+      {!inDialog && <ProblemAlert error={trial.error} />}
+      {saved && <Alert color="green" role="status">The rules are saved.</Alert>}
       {trial.data?.preview && (
         <Confirm opened title="Save these rules?" action="Save the rules" busy={save.isPending} error={save.error}
-          onConfirm={() => save.mutate(trial.variables)} onClose={trial.reset}>
+          onConfirm={() => save.mutate(trial.variables)} onClose={() => { trial.reset(); onAnswer.current?.(false); }}>
           <Preview preview={trial.data.preview} bin={bin} isShorter={Boolean(bin && bin < (set.bin ?? inherited.bin ?? 0))} />
         </Confirm>
       )}

@@ -1,9 +1,9 @@
-import { Alert, Button, Checkbox, Group, Select, Stack, TextInput } from "@mantine/core";
+import { Checkbox, Select, Stack, TextInput } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { fieldError, ProblemAlert } from "../../shared/parts/feedback";
+import { useDraft, useSection } from "../../shared/parts/form";
 
 type View = Schemas["LeaverMailView"];
 type Input = Schemas["LeaverMailInput"];
@@ -19,25 +19,26 @@ const store = (of: Of, body: Input): Promise<View> =>
     ? api("put", "/users/{id}/leaver-mail", { at: { id: of.user }, body })
     : api("put", "/domains/{id}/leaver-mail", { at: { id: of.domain }, body });
 
-/** What becomes of the mail of a user, or of a domain's users, after leaving. Takes effect at once. */
+/** What becomes of the mail of a user, or of a domain's users, after leaving. The enclosing dialog saves it. */
 export function LeaverMail({ of, readOnly }: { of: Of; readOnly?: boolean }) {
   const query = useQuery({ queryKey: ["leaver-mail", of], queryFn: () => load(of), gcTime: 0 });
   if (!query.data) return <ProblemAlert error={query.error} />;
-  return <Choice key={JSON.stringify(query.data)} of={of} before={query.data} readOnly={readOnly} />;
+  return <Choice of={of} before={query.data} readOnly={readOnly} />;
 }
 
 function Choice({ of, before, readOnly }: { of: Of; before: View; readOnly?: boolean }) {
   const queries = useQueryClient();
-  const [mail, setMail] = useState(before.mail);
-  const [to, setTo] = useState(before.to);
-  const [copy, setCopy] = useState(before.copy);
-  const [outside, setOutside] = useState(before.outside);
+  const [mail, setMail] = useDraft(before.mail);
+  const [to, setTo] = useDraft(before.to);
+  const [copy, setCopy] = useDraft(before.copy);
+  const [outside, setOutside] = useDraft(before.outside);
   const ofDomain = "domain" in of;
   const save = useMutation({
     mutationFn: () => store(of, { mail, to, copy, ...(ofDomain && { outside }) }),
     onSuccess: () => queries.invalidateQueries({ queryKey: ["leaver-mail"] }),
   });
   const changed = mail !== before.mail || to !== before.to || copy !== before.copy || outside !== before.outside;
+  useSection(changed, save.mutateAsync);
   const choices = [
     ...(ofDomain ? [] : [{ value: "domain", label: "As the domain says" }]),
     { value: "keep", label: "Keep it in the mailbox" },
@@ -59,13 +60,6 @@ function Choice({ of, before, readOnly }: { of: Of; before: View; readOnly?: boo
       {ofDomain && (
         <Checkbox label="It may be forwarded to other domains" checked={outside} disabled={readOnly} onChange={(e) => setOutside(e.currentTarget.checked)} />
       )}
-      {!readOnly && (
-        <Group>
-          <Button variant="default" disabled={!changed} loading={save.isPending} onClick={() => save.mutate()}>Set what becomes of the mail</Button>
-        </Group>
-      )}
-      {save.isSuccess && !changed && <Alert color="green" role="status">It is set.</Alert>}
-      <ProblemAlert error={save.error} />
     </Stack>
   );
 }

@@ -5,6 +5,7 @@ import { useState } from "react";
 import { api, type Schemas } from "../../shared/api/client";
 import { lines } from "../../shared/format";
 import { Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { useDraft, useSection } from "../../shared/parts/form";
 
 type View = Schemas["MappingView"];
 type Mapping = Schemas["MappingInput"];
@@ -19,20 +20,20 @@ const CHANGES = [
 /** How a source is mapped: attributes by field, filters, branches, and who is chosen; tried on a real entry before it is applied. */
 export function MappingPanel({ id, readOnly }: { id: string; readOnly: boolean }) {
   const mapping = useQuery({ queryKey: ["sources", id, "mapping"], queryFn: () => api("get", "/sources/{id}/mapping", { at: { id } }) });
-  return <Loaded query={mapping}>{(view) => <MappingForm key={JSON.stringify(view.mapping)} id={id} view={view} readOnly={readOnly} />}</Loaded>;
+  return <Loaded query={mapping}>{(view) => <MappingForm id={id} view={view} readOnly={readOnly} />}</Loaded>;
 }
 
 function MappingForm({ id, view, readOnly }: { id: string; view: View; readOnly: boolean }) {
   const queries = useQueryClient();
-  const [attributes, setAttributes] = useState<Record<string, string>>(
+  const [attributes, setAttributes, attributesChanged] = useDraft<Record<string, string>>(
     Object.fromEntries(view.fields.map((field) => [field.name, field.attributes.join(", ")])),
   );
-  const [filters, setFilters] = useState<Record<string, string>>(Object.fromEntries(view.classes.map((row) => [row.name, row.filter])));
-  const [bases, setBases] = useState((view.mapping.bases ?? []).join("\n"));
-  const [realm, setRealm] = useState(view.mapping.realm ?? "");
-  const [mode, setMode] = useState<NonNullable<Mapping["mode"]>>(view.mapping.mode ?? "all");
-  const [change, setChange] = useState<NonNullable<Mapping["password_change"]>>(view.mapping.password_change ?? "auto");
-  const [hours, setHours] = useState<number | string>(view.mapping.cached_passwords_hours ?? "");
+  const [filters, setFilters, filtersChanged] = useDraft<Record<string, string>>(Object.fromEntries(view.classes.map((row) => [row.name, row.filter])));
+  const [bases, setBases, basesChanged] = useDraft((view.mapping.bases ?? []).join("\n"));
+  const [realm, setRealm, realmChanged] = useDraft(view.mapping.realm ?? "");
+  const [mode, setMode, modeChanged] = useDraft<NonNullable<Mapping["mode"]>>(view.mapping.mode ?? "all");
+  const [change, setChange, methodChanged] = useDraft<NonNullable<Mapping["password_change"]>>(view.mapping.password_change ?? "auto");
+  const [hours, setHours, hoursChanged] = useDraft<number | string>(view.mapping.cached_passwords_hours ?? "");
   const [entry, setEntry] = useState("");
   const list = (text: string) => text.split(",").map((part) => part.trim()).filter(Boolean);
   const body = (): Mapping => ({
@@ -54,6 +55,7 @@ function MappingForm({ id, view, readOnly }: { id: string; view: View; readOnly:
   });
   const refresh = () => queries.invalidateQueries();
   const save = useMutation({ mutationFn: () => api("put", "/sources/{id}/mapping", { at: { id }, body: body() }), onSuccess: refresh });
+  useSection(attributesChanged || filtersChanged || basesChanged || realmChanged || modeChanged || methodChanged || hoursChanged, save.mutateAsync);
   const look = useMutation({
     mutationFn: () => api("post", "/sources/{id}/entry", { at: { id }, body: { entry, mapping: body() } }),
   });
@@ -91,17 +93,20 @@ function MappingForm({ id, view, readOnly }: { id: string; view: View; readOnly:
       {!readOnly && (
         <>
           <TextInput label="Try it on an entry" description="Login name, address, name or distinguished name" spellCheck={false} autoCapitalize="none"
-            value={entry} onChange={(e) => setEntry(e.currentTarget.value)} />
+            value={entry} onChange={(e) => setEntry(e.currentTarget.value)}
+            onKeyDown={(e) => {
+              if (e.key !== "Enter" || !entry.trim()) return;
+              e.preventDefault();
+              look.mutate();
+            }} />
           <Group>
             <Button variant="default" disabled={!entry.trim()} loading={look.isPending} onClick={() => look.mutate()}>Show what becomes of it</Button>
             <Button variant="default" disabled={!entry.trim()} loading={choose.isPending} onClick={() => choose.mutate(false)}>Choose it</Button>
             <Button variant="default" disabled={!entry.trim()} loading={choose.isPending} onClick={() => choose.mutate(true)}>Choose it no longer</Button>
-            <Button loading={save.isPending} onClick={() => save.mutate()}>Save the mapping</Button>
           </Group>
         </>
       )}
-      <ProblemAlert error={save.error ?? look.error ?? choose.error} />
-      {save.isSuccess && <Text size="sm" role="status">The mapping was saved; the directory is being read.</Text>}
+      <ProblemAlert error={look.error ?? choose.error} />
       {found && <Entry found={found} />}
     </Stack>
   );

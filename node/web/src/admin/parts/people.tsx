@@ -4,6 +4,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
+import { useSaveBlocker } from "../../shared/parts/form";
 
 /** An account that was chosen. */
 export interface Chosen {
@@ -30,6 +31,11 @@ async function candidates(search: string, kinds: Kind[]): Promise<Chosen[]> {
   return found.flat();
 }
 
+/** The error for text that was typed into a search field without selecting a result, if there is such text. */
+export function unselected(label: string, search: string): string | false {
+  return search.trim() !== "" && `The field “${label}” contains “${search.trim()}”, but no entry was selected. Select one from the list or clear the field.`;
+}
+
 /** Accounts that belong to something: found by typing, removed one by one. */
 export function People(props: {
   /** What the list is called. */
@@ -54,6 +60,7 @@ export function People(props: {
   const [search, setSearch] = useState("");
   const [wanted] = useDebouncedValue(search.trim(), 200);
   const found = useQuery({ queryKey: ["candidates", wanted, kinds], queryFn: () => candidates(wanted, kinds), enabled: wanted !== "" });
+  useSaveBlocker(unselected(props.add, search));
   const taken = new Set([props.self, ...props.people.map((one) => one.id)]);
   const options = (found.data ?? []).filter((one) => !taken.has(one.id));
   const add = (id: string) => {

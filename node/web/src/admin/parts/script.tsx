@@ -1,9 +1,9 @@
 import { Button, Group, Stack, Text, Textarea } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
 
 import type { Schemas } from "../../shared/api/client";
 import { fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { useDraft, useSection, useUnsavedWarning } from "../../shared/parts/form";
 
 type Script = Schemas["ScriptText"];
 
@@ -15,15 +15,17 @@ export function ScriptForm(props: { of: string; label: string; readOnly: boolean
 
 function Form(props: Parameters<typeof ScriptForm>[0] & { found: Script }) {
   const queries = useQueryClient();
-  const [text, setText] = useState(props.found.text);
+  const [text, setText, changed] = useDraft(props.found.text);
   const save = useMutation({ mutationFn: () => props.save({ text }), onSuccess: (saved) => queries.setQueryData(["script", props.of], saved) });
+  const inDialog = useSection(changed, save.mutateAsync);
+  useUnsavedWarning(changed && !save.isSuccess && !inDialog);
   const isField = fieldError(save.error, "text");
   return (
     <Stack gap="xs">
       <Textarea label={props.label} description="Sieve. It runs before the users' own rules." autosize minRows={2} maxRows={20} value={text} readOnly={props.readOnly} error={isField} className="script"
-        onChange={(e) => setText(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
-      {!isField && <ProblemAlert error={save.error} />}
-      {!props.readOnly && <Group><Button variant="default" loading={save.isPending} onClick={() => save.mutate()}>Save the script</Button>{save.isSuccess && <Text size="sm" role="status">Saved</Text>}</Group>}
+        onChange={(e) => { save.reset(); setText(e.currentTarget.value); }} autoCapitalize="none" spellCheck={false} />
+      {!isField && !inDialog && <ProblemAlert error={save.error} />}
+      {!props.readOnly && !inDialog && <Group><Button variant="default" loading={save.isPending} onClick={() => save.mutate()}>Save the script</Button>{save.isSuccess && <Text size="sm" role="status">Saved</Text>}</Group>}
     </Stack>
   );
 }

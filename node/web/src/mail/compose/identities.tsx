@@ -16,6 +16,7 @@ import { isAddress, readAddresses, written } from "./addresses";
 import { cleaned, htmlOf, isPicture, loadSanitiser, textOf } from "./html";
 import { insertPicture, Rich } from "./rich";
 import { IDENTITIES, type Identity, signatureHtml } from "./writers";
+import { useUnsavedWarning } from "../../shared/parts/form";
 
 /** Bytes of a signature that the node takes. */
 const LARGEST = 48 * 1024;
@@ -24,8 +25,10 @@ const reload = () => queries.invalidateQueries({ queryKey: IDENTITIES.queryKey }
 
 export default function IdentitiesPage() {
   const { data: all, error } = useQuery(IDENTITIES);
-  const [edited, setEdited] = useState<string>();
-  const edit = (id: string) => void loadSanitiser().then(() => setEdited(id), complain);
+  // Several forms can be open, so that opening one does not discard the input of another. The empty id is a new identity.
+  const [edited, setEdited] = useState<string[]>([]);
+  const close = (id: string) => setEdited((ids) => ids.filter((other) => other !== id));
+  const edit = (id: string) => void loadSanitiser().then(() => setEdited((ids) => [...ids, id]), complain);
   const remove = (id: string) => set("Identity", { destroy: [id] }).then(reload, complain);
   return (
     <Page title={t("Senders and signatures")} about={t("The names and addresses that you write with, each with a signature of its own.")}>
@@ -38,21 +41,21 @@ export default function IdentitiesPage() {
                 <Title order={2} size="h5" dir="auto" className="wrap">{one.name}</Title>
                 <Text size="sm" c="dimmed" className="wrap">{one.email}</Text>
               </div>
-              {edited !== one.id && (
+              {!edited.includes(one.id) && (
                 <Group gap="xs">
                   {one.mayDelete && <Button variant="default" size="xs" aria-label={t("Remove {name}", { name: written(one) })} onClick={() => void remove(one.id)}>{t("Remove")}</Button>}
                   <Button variant="default" size="xs" aria-label={t("Change {name}", { name: written(one) })} onClick={() => edit(one.id)}>{t("Change")}</Button>
                 </Group>
               )}
             </Group>
-            {edited === one.id
-              ? <Form identity={one} done={() => setEdited(undefined)} />
+            {edited.includes(one.id)
+              ? <Form identity={one} done={() => close(one.id)} />
               : <Text size="sm" className="pre" dir="auto">{one.textSignature || textOf(one.htmlSignature) || t("No signature")}</Text>}
           </Stack>
         </Paper>
       ))}
-      {all?.[0] && (edited === ""
-        ? <Paper withBorder p="md"><Form identity={{ ...all[0], id: "" }} done={() => setEdited(undefined)} /></Paper>
+      {all?.[0] && (edited.includes("")
+        ? <Paper withBorder p="md"><Form identity={{ ...all[0], id: "" }} done={() => close("")} /></Paper>
         : <Group><Button variant="default" onClick={() => edit("")}>{t("Add a sender")}</Button></Group>)}
     </Page>
   );
@@ -61,6 +64,8 @@ export default function IdentitiesPage() {
 function Form({ identity, done }: { identity: Identity; done: () => void }) {
   const squire = useRef<Squire>(null);
   const [isTouched, setTouched] = useState(!identity.id);
+  const [changed, setChanged] = useState(false);
+  useUnsavedWarning(changed);
   const save = useMutation({
     mutationFn: async (form: FormData) => {
       const people = (name: string) => {
@@ -85,7 +90,7 @@ function Form({ identity, done }: { identity: Identity; done: () => void }) {
     save.mutate(new FormData(event.currentTarget));
   };
   return (
-    <form onSubmit={onSubmit}>
+    <form onSubmit={onSubmit} onInput={() => setChanged(true)}>
       <Stack>
         <SimpleGrid cols={{ base: 1, sm: 2 }}>
           <TextInput name="name" label={t("Name")} defaultValue={identity.name} dir="auto" maxLength={100} autoFocus />

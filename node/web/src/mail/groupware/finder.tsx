@@ -1,7 +1,7 @@
 import { Combobox, TextInput, useCombobox } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { useQuery } from "@tanstack/react-query";
-import { useEffect, useState } from "react";
+import { useEffect, useLayoutEffect, useRef, useState } from "react";
 
 export interface Found<T> { key: string; name: string; detail?: string; value: T }
 
@@ -30,6 +30,9 @@ export function Finder<T>({ label, placeholder, queryKey, find, offersAll, liter
   const { data } = useQuery({ queryKey: [...queryKey, text], queryFn: ({ signal }) => find(text, signal), enabled: isAsked });
   const found = (isAsked && data) || [];
   useEffect(() => void (found.length > 0 && text && !literal?.(text).length ? combobox.selectFirstOption() : combobox.resetSelectedOption()), [data, isAsked]);
+  // The browser refuses to submit the form while the field holds text that has not been added to the list.
+  const input = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => input.current?.setCustomValidity(typed.trim() ? hint : ""), [typed, hint]);
   const choose = (values: T[]) => {
     if (values.length === 0) return setLeft(true);
     onChoose(values);
@@ -39,7 +42,7 @@ export function Finder<T>({ label, placeholder, queryKey, find, offersAll, liter
   return (
     <Combobox store={combobox} withinPortal={false} keepMounted={false} onOptionSubmit={(key) => choose(found.filter((one) => one.key === key).map(({ value }) => value))}>
       <Combobox.Target withExpandedAttribute>
-        <TextInput label={label} placeholder={placeholder} dir="auto" autoComplete="off" value={typed} error={isLeft && typed.trim() && hint}
+        <TextInput ref={input} label={label} placeholder={placeholder} dir="auto" autoComplete="off" value={typed} error={isLeft && typed.trim() && hint}
           aria-expanded={found.length > 0} data-mantine-stop-propagation={found.length > 0 || undefined}
           onChange={({ target }) => { setTyped(target.value); setLeft(false); combobox.openDropdown(); }} onClick={() => combobox.openDropdown()}
           onBlur={() => { combobox.closeDropdown(); choose(literal?.(typed) ?? []); }}

@@ -81,7 +81,7 @@ export function FormEnd(props: { action: { busy?: boolean; error?: unknown }; la
 export function Form({ onSubmit, children }: { onSubmit: () => void; children: ReactNode }) {
   return (
     <form className="gw-form" onSubmit={(event) => { event.preventDefault(); onSubmit(); }}
-      onKeyDown={(event) => event.key === "Enter" && (event.ctrlKey || event.metaKey) && event.currentTarget.requestSubmit()}>
+      onKeyDown={(event) => event.key === "Enter" && (event.ctrlKey || event.metaKey) && !event.defaultPrevented && event.currentTarget.requestSubmit()}>
       {children}
     </form>
   );

@@ -20,8 +20,9 @@ interface Principal { id: string; name: string; email: string | null; type: stri
 const properties = ["name", "email", "type"];
 const words = (): Record<Level, string> => ({ busy: t("Sees busy times"), read: t("Reads"), write: t("Reads and changes"), manage: t("Manages and shares") });
 
-function Finder({ without, choose }: { without: string[]; choose: (principal: Principal) => void }) {
-  const [text, setText] = useState("");
+interface FinderProps { text: string; setText: (text: string) => void; error?: string; without: string[]; choose: (principal: Principal) => void }
+
+function Finder({ text, setText, error, without, choose }: FinderProps) {
   const [asked] = useDebouncedValue(text.trim(), 120);
   const combobox = useCombobox();
   const found = useQuery({
@@ -44,7 +45,7 @@ function Finder({ without, choose }: { without: string[]; choose: (principal: Pr
     <Combobox store={combobox} onOptionSubmit={take}>
       <Combobox.Target withExpandedAttribute>
         <TextInput label={t("Share with")} description={t("Name or address of a colleague or a group")} value={text} data-autofocus
-          autoCapitalize="none" spellCheck={false} error={found.error?.message} onBlur={() => combobox.closeDropdown()}
+          autoCapitalize="none" spellCheck={false} error={found.error?.message ?? error} onBlur={() => combobox.closeDropdown()}
           onChange={(event) => {
             setText(event.currentTarget.value);
             combobox.resetSelectedOption();
@@ -84,6 +85,8 @@ export default function SharingDialog({ name, accountId = ownAccount(), levels, 
   useFocusBack();
   const [stored, setStored] = useState(first);
   const [chosen, setChosen] = useState<Principal[]>([]);
+  const [text, setText] = useState("");
+  const [error, setError] = useState<string>();
   const [ids] = useState(Object.keys(first));
   const known = useQuery({
     queryKey: ["principals", ids],
@@ -96,10 +99,11 @@ export default function SharingDialog({ name, accountId = ownAccount(), levels, 
     setChosen([...chosen, principal]);
     change.mutate({ ...shares, [principal.id]: "read" });
   };
+  const done = () => (text.trim() ? setError(t("Select an entry from the list or clear this field.")) : onClose());
   return (
     <Modal opened onClose={onClose} title={t("Share “{name}”", { name })} size="lg" closeButtonProps={{ "aria-label": t("Close") }}>
       <Stack>
-        <Finder without={[accountId, ...Object.keys(shares)]} choose={add} />
+        <Finder text={text} setText={(next) => { setText(next); setError(undefined); }} error={error} without={[accountId, ...Object.keys(shares)]} choose={add} />
         {Object.keys(shares).length === 0 && <Text size="sm" c="dimmed">{t("It is shared with nobody.")}</Text>}
         <Stack gap="xs" role="list" aria-label={t("Shared with")} aria-busy={change.isPending}>
           {Object.entries(shares).map(([id, level]) => {
@@ -121,7 +125,7 @@ export default function SharingDialog({ name, accountId = ownAccount(), levels, 
           })}
         </Stack>
         <ProblemAlert error={change.error ?? known.error} />
-        <Group justify="flex-end"><Button onClick={onClose} loading={change.isPending}>{t("Done")}</Button></Group>
+        <Group justify="flex-end"><Button onClick={done} loading={change.isPending}>{t("Done")}</Button></Group>
       </Stack>
     </Modal>
   );

@@ -8,6 +8,7 @@ import { t } from "../language";
 import { Conditions, inWords, NEW_CONDITION } from "../parts/conditions";
 import { Editor } from "../parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../parts/feedback";
+import { useDraft, useUnsavedWarning } from "../parts/form";
 import { Listing } from "../parts/listing";
 import { Page } from "../parts/page";
 import { Senders } from "../parts/senders";
@@ -43,7 +44,7 @@ export function SortingPage() {
                 <Stack gap="xs"><Text size="sm">{t("What you save here takes its place. It stays stored under its name.")}</Text><Code block className="wrap">{found.text}</Code></Stack>
               </Alert>
             )}
-            <AwayForm key={JSON.stringify(found.rules.away)} before={found.rules.away ?? {}} busy={save.isPending} error={save.error} save={(away) => save.mutate({ ...found.rules, away })} />
+            <AwayForm before={found.rules.away ?? {}} busy={save.isPending} save={(away) => save.mutateAsync({ ...found.rules, away })} />
             {appearance().allow?.rules !== false && (
               <RuleList rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules) => save.mutateAsync({ ...found.rules, rules })} />
             )}
@@ -56,9 +57,11 @@ export function SortingPage() {
   );
 }
 
-function AwayForm(props: { before: Away; busy: boolean; error: unknown; save: (away: Away) => void }) {
-  const [away, setAway] = useState<Away>(props.before);
-  const [apart, setApart] = useState(Boolean(props.before.outside));
+function AwayForm(props: { before: Away; busy: boolean; save: (away: Away) => Promise<unknown> }) {
+  const [away, setAway, changed] = useDraft<Away>(props.before);
+  const [apart, setApart] = useDraft(Boolean(props.before.outside));
+  const save = useMutation({ mutationFn: props.save });
+  useUnsavedWarning(changed && !(save.isSuccess && save.variables === away));
   const change = (next: Partial<Away>) => setAway({ ...away, ...next });
   return (
     <Paper withBorder p="md">
@@ -85,8 +88,8 @@ function AwayForm(props: { before: Away; busy: boolean; error: unknown; save: (a
             <Text size="sm" c="dimmed">{t("Everybody gets it once a day at most; lists and programs get none.")}</Text>
           </>
         )}
-        <ProblemAlert error={props.error} />
-        <Group><Button loading={props.busy} onClick={() => props.save(away)}>{t("Save")}</Button></Group>
+        <ProblemAlert error={save.error} />
+        <Group><Button loading={props.busy} onClick={() => save.mutate(away)}>{t("Save")}</Button></Group>
       </Stack>
     </Paper>
   );

@@ -1,11 +1,28 @@
 import { Button, Group, Modal, Stack } from "@mantine/core";
-import type { FormEvent, ReactNode } from "react";
+import { useWindowEvent } from "@mantine/hooks";
+import { useMutation } from "@tanstack/react-query";
+import { type FormEvent, type ReactNode, useRef, useState } from "react";
 
+import { Problem } from "../api/client";
 import { t } from "../language";
 import { useIsPhone } from "./listing";
 import { ProblemAlert } from "./feedback";
+import { type Section, Sections } from "./form";
 
-/** A dialog with a form: saves on Enter, fills the window of a phone. */
+/** This style keeps the Save button and its error visible in a form that is taller than the window. */
+const STICKY_FOOTER = { position: "sticky", bottom: 0, zIndex: 3, margin: "-0.5rem -1rem -1rem", padding: "0.5rem 1rem 1rem", background: "var(--mantine-color-body)" } as const;
+
+/** Stores the sections in turn, unless one of them blocks saving. Resolves to `false` if the user cancels. */
+async function saveSections(sections: Section[]): Promise<boolean> {
+  const blocker = sections.find((section) => section.blocker)?.blocker;
+  if (blocker) throw new Problem(0, "invalid", blocker);
+  for (const section of sections) {
+    if ((await section.save?.()) === false) return false;
+  }
+  return true;
+}
+
+/** A dialog with a form, which fills the window of a phone. Save and Enter store the changed sections (see `useSection`) and then call `onSave`. */
 export function Editor(props: {
   title: string;
   opened: boolean;
@@ -21,10 +38,22 @@ export function Editor(props: {
   children: ReactNode;
 }) {
   const phone = useIsPhone();
+  const form = useRef<HTMLFormElement>(null);
+  const [sections] = useState(() => new Set<Section>());
+  const saving = useMutation({ mutationFn: saveSections, onSuccess: (saved) => void (saved && props.onSave?.()) });
+  // Mantine closes every open dialog on Escape, which would discard the input of a dialog beneath the active one.
+  useWindowEvent("keydown", ({ key, isComposing, target }) => {
+    if (key !== "Escape" || isComposing || !props.opened || !(target instanceof Element)) return;
+    const active = target.closest('[aria-modal="true"]');
+    const isDropdownOpen = target.getAttribute("data-mantine-stop-propagation") === "true";
+    if (!isDropdownOpen && (!active || active.contains(form.current))) props.onClose();
+  }, { capture: true });
   const submit = (event: FormEvent) => {
     event.preventDefault();
     // a dialog over this one is outside of it on the page, but not for events
     event.stopPropagation();
+    if (sections.size > 0) return saving.mutate([...sections]);
+    saving.reset();
     props.onSave?.();
   };
   return (
@@ -33,22 +62,25 @@ export function Editor(props: {
       onClose={props.onClose}
       title={props.title}
       size="lg"
-      styles={{ title: { fontWeight: 600, fontSize: "var(--mantine-font-size-lg)" } }}
+      styles={{ title: { fontWeight: 600, fontSize: "var(--mantine-font-size-lg)" }, content: { scrollPaddingBlock: "5rem" } }}
       fullScreen={phone}
       closeButtonProps={{ "aria-label": t("Close") }}
+      closeOnEscape={false}
       closeOnClickOutside={!props.onSave && !props.keep}
     >
-      <form onSubmit={submit} noValidate>
+      <form ref={form} onSubmit={submit} noValidate>
         <Stack>
-          {props.children}
-          <ProblemAlert error={props.error} />
-          <Group justify="space-between">
-            <Group>{props.extra}</Group>
-            <Group>
-              <Button variant="default" onClick={props.onClose}>{props.onSave ? t("Cancel") : t("Close")}</Button>
-              {props.onSave && <Button type="submit" loading={props.busy}>{props.save ?? t("Save")}</Button>}
+          <Sections value={props.onSave ? sections : null}>{props.children}</Sections>
+          <Stack style={props.onSave && STICKY_FOOTER}>
+            <ProblemAlert error={saving.error ?? props.error} />
+            <Group justify="space-between">
+              <Group>{props.extra}</Group>
+              <Group>
+                <Button variant="default" onClick={props.onClose}>{props.onSave ? t("Cancel") : t("Close")}</Button>
+                {props.onSave && <Button type="submit" loading={props.busy || saving.isPending}>{props.save ?? t("Save")}</Button>}
+              </Group>
             </Group>
-          </Group>
+          </Stack>
         </Stack>
       </form>
     </Modal>

@@ -1,11 +1,11 @@
 import { Button, Group, Paper, SimpleGrid, Stack, Text, Textarea, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
 
 import type { Schemas } from "../api/client";
 import { lines } from "../format";
 import { t } from "../language";
 import { Loaded, ProblemAlert } from "./feedback";
+import { useDraft, useSection, useUnsavedWarning } from "./form";
 
 type Lists = Schemas["SenderList"];
 
@@ -25,21 +25,24 @@ export function Senders(props: { of: string; load: () => Promise<Lists>; save: (
 
 function SendersForm(props: { of: string; save: (lists: Lists) => Promise<Lists>; found: Lists; readOnly?: boolean }) {
   const queries = useQueryClient();
-  const [allow, setAllow] = useState((props.found.allow ?? []).join("\n"));
-  const [block, setBlock] = useState((props.found.block ?? []).join("\n"));
+  const [allow, setAllow, allowChanged] = useDraft((props.found.allow ?? []).join("\n"));
+  const [block, setBlock, blockChanged] = useDraft((props.found.block ?? []).join("\n"));
   const save = useMutation({
     mutationFn: () => props.save({ allow: lines(allow), block: lines(block) }),
     onSuccess: (saved) => queries.setQueryData(["senders", props.of], saved),
   });
+  const changed = (allowChanged || blockChanged) && !save.isSuccess;
+  const inDialog = useSection(changed, save.mutateAsync);
+  useUnsavedWarning(changed && !inDialog);
   const field = { autosize: true, minRows: 3, maxRows: 12, readOnly: props.readOnly, autoCapitalize: "none", spellCheck: false } as const;
   return (
     <Stack>
       <SimpleGrid cols={{ base: 1, sm: 2 }}>
-        <Textarea {...field} label={t("Always wanted")} description={t("Addresses, domains, networks or @groups of them, one in each line. It must be proven that mail comes from there.")} value={allow} onChange={(e) => setAllow(e.currentTarget.value)} />
-        <Textarea {...field} label={t("Never wanted")} description={t("Addresses, domains, networks or @groups of them, one in each line")} value={block} onChange={(e) => setBlock(e.currentTarget.value)} />
+        <Textarea {...field} label={t("Always wanted")} description={t("Addresses, domains, networks or @groups of them, one in each line. It must be proven that mail comes from there.")} value={allow} onChange={(e) => { save.reset(); setAllow(e.currentTarget.value); }} />
+        <Textarea {...field} label={t("Never wanted")} description={t("Addresses, domains, networks or @groups of them, one in each line")} value={block} onChange={(e) => { save.reset(); setBlock(e.currentTarget.value); }} />
       </SimpleGrid>
-      <ProblemAlert error={save.error} />
-      {!props.readOnly && <Group><Button loading={save.isPending} onClick={() => save.mutate()}>{t("Save")}</Button>{save.isSuccess && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>}
+      {!inDialog && <ProblemAlert error={save.error} />}
+      {!props.readOnly && !inDialog && <Group><Button loading={save.isPending} onClick={() => save.mutate()}>{t("Save")}</Button>{save.isSuccess && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>}
     </Stack>
   );
 }

@@ -6,6 +6,7 @@ import { request, type Schemas } from "../../../shared/api/client";
 import { lines } from "../../../shared/format";
 import { LANGUAGES } from "../../../shared/language";
 import { fieldError, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
+import { confirmDiscard, useUnsavedWarning } from "../../../shared/parts/form";
 import { Page } from "../../../shared/parts/page";
 import { useRights } from "../../../shared/session";
 import { useDomains } from "../../parts/accounts";
@@ -39,7 +40,7 @@ export function AppearancePage() {
   const choices = [...(rights.read ? [{ value: "", label: "All domains" }] : []), ...domains.map((one) => ({ value: one.id, label: one.name }))];
   return (
     <Page title="Appearance" about="What the webmail looks like, and what people may do there. What a domain leaves empty is as for all domains.">
-      <NativeSelect label="For" data={choices} value={domain} onChange={(e) => setChosen(e.currentTarget.value)} maw={320} />
+      <NativeSelect label="For" data={choices} value={domain} onChange={(e) => confirmDiscard() && setChosen(e.currentTarget.value)} maw={320} />
       <Loaded query={own}>{(look) => <Form key={domain} domain={domain} saved={look} general={(domain && general.data) || {}} />}</Loaded>
     </Page>
   );
@@ -64,6 +65,8 @@ function Form({ domain, saved, general }: { domain: string; saved: Look; general
   const onSuccess = (answer: Look) => queries.setQueryData(["appearance", domain], answer);
   const save = useMutation({ mutationFn: () => request<Look>("put", pathOf(domain), { ...look, hosts: lines(hosts) }), onSuccess });
   const logo = useMutation({ mutationFn: (file: Blob) => request<Look>("put", `${pathOf(domain)}/logo`, file), onSuccess });
+  const [initial] = useState({ look, hosts });
+  useUnsavedWarning((look !== initial.look || hosts !== initial.hosts) && !save.isSuccess);
   const set = (change: Look) => {
     save.reset();
     setLook({ ...look, ...change });

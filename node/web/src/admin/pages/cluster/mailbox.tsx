@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
 import { Loaded } from "../../../shared/parts/feedback";
+import { useSaveBlocker } from "../../../shared/parts/form";
 import { OrderDialog } from "../../parts/order";
 import { type Cluster, LIVE, nodeName } from "./cluster";
 
@@ -25,6 +26,7 @@ export function MailboxPlace({ user }: { user: Schemas["UserView"] }) {
 function Place({ user, cluster, at }: { user: Schemas["UserView"]; cluster: Cluster; at: Schemas["UserView"]["store"] }) {
   const [to, setTo] = useState<string | null>(null);
   const [asking, setAsking] = useState(false);
+  useSaveBlocker(to !== null && "The mailbox has not been moved. On the Mailbox tab, click “Move the mailbox” or clear the selected store.");
   if (at === null || at === undefined) return <Text size="sm" c="dimmed">There is no mailbox yet.</Text>;
   const described = (id: number) => {
     const store = cluster.stores.find((one) => one.id === id);
@@ -43,7 +45,7 @@ function Place({ user, cluster, at }: { user: Schemas["UserView"]; cluster: Clus
         <Text size="sm" c="dimmed">There is no other store. Each further node of the cluster brings one.</Text>
       ) : (
         <Group align="flex-end">
-          <Select label="Move it to" placeholder="Store" data={others} value={to} onChange={setTo} miw={260} />
+          <Select label="Move it to" placeholder="Store" data={others} value={to} onChange={setTo} clearable miw={260} />
           <Button variant="default" disabled={!to} onClick={() => setAsking(true)}>Move the mailbox</Button>
         </Group>
       )}

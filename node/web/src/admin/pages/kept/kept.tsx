@@ -81,8 +81,8 @@ function Mailbox({ kept, close }: { kept: Kept; close: () => void }) {
           <Tabs.Tab value="bin">Deleted items</Tabs.Tab>
           <Tabs.Tab value="export">Export</Tabs.Tab>
         </Tabs.List>
-        <Tabs.Panel value="give" pt="md"><Give kept={kept} done={close} /></Tabs.Panel>
-        <Tabs.Panel value="revive" pt="md"><Revive kept={kept} done={close} /></Tabs.Panel>
+        <Tabs.Panel value="give" pt="md" keepMounted><Give kept={kept} done={close} /></Tabs.Panel>
+        <Tabs.Panel value="revive" pt="md" keepMounted><Revive kept={kept} done={close} /></Tabs.Panel>
         <Tabs.Panel value="read" pt="md"><Reader id={kept.id} /></Tabs.Panel>
         <Tabs.Panel value="bin" pt="md"><Bin home={`/users/${kept.id}`} /></Tabs.Panel>
         <Tabs.Panel value="export" pt="md">

@@ -1,6 +1,5 @@
-import { Alert, Button, Group, PasswordInput, Stack, Switch, Text } from "@mantine/core";
-import { useMutation, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
+import { Button, Group, PasswordInput, Stack, Switch, Text } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
 
 import { api, type Schemas } from "../../../shared/api/client";
 import { when } from "../../../shared/format";
@@ -11,57 +10,55 @@ import { Credentials } from "./credentials";
 
 type User = Schemas["UserView"];
 
-export function NewPassword(props: { password: string; set: (text: string) => void; name: string; error: unknown }) {
+export function NewPassword(props: { password: string; set: (text: string) => void; name: string; error: unknown; description?: string }) {
   return (
     <div>
-      <PasswordInput label="Password" value={props.password} onChange={(e) => props.set(e.currentTarget.value)} autoComplete="new-password"
+      <PasswordInput label="Password" description={props.description} value={props.password} onChange={(e) => props.set(e.currentTarget.value)} autoComplete="new-password"
         error={fieldError(props.error, "password")} />
       <PasswordStrength password={props.password} name={props.name} />
     </div>
   );
 }
 
-/** State, password and lock-out: each takes effect at once. */
-export function SignOn({ user }: { user: User }) {
-  const queries = useQueryClient();
-  const [password, setPassword] = useState("");
+/** The edited fields of the Sign-on tab. A switch that was not touched is `undefined`. */
+export interface SignOnForm {
+  password: string;
+  enabled?: boolean;
+  mustChange?: boolean;
+}
+
+/** Stores the Sign-on tab. The password comes first, so that an account is not enabled with its old password if the new one is refused. */
+export async function saveSignOn(user: User, form: SignOnForm): Promise<void> {
   const at = { id: user.id };
-  const again = () => queries.invalidateQueries();
-  const state = useMutation({
-    mutationFn: (enabled: boolean) => api("put", "/users/{id}/state", { at, body: { enabled } }),
-    onSuccess: again,
-  });
-  const set = useMutation({
-    mutationFn: () => api("put", "/users/{id}/password", { at, body: { password, must_change: user.must_change_password } }),
-    onSuccess: () => setPassword(""),
-  });
-  const ask = useMutation({
-    mutationFn: (must_change: boolean) => api("put", "/users/{id}/must-change-password", { at, body: { must_change } }),
-    onSuccess: again,
-  });
+  const { password, enabled = user.enabled, mustChange = user.must_change_password } = form;
+  if (password !== "") {
+    await api("put", "/users/{id}/password", { at, body: { password, must_change: mustChange } });
+  } else if (user.has_password && mustChange !== user.must_change_password) {
+    await api("put", "/users/{id}/must-change-password", { at, body: { must_change: mustChange } });
+  }
+  if (enabled !== user.enabled) await api("put", "/users/{id}/state", { at, body: { enabled } });
+}
+
+/** The Sign-on tab. The dialog saves its fields; its buttons take effect immediately. */
+export function SignOn({ user, form, set, error }: { user: User; form: SignOnForm; set: (form: SignOnForm) => void; error: unknown }) {
+  const at = { id: user.id };
   const unlock = useMutation({ mutationFn: () => api("post", "/users/{id}/unlock", { at }) });
   const signOut = useMutation({ mutationFn: () => api("post", "/users/{id}/sign-out", { at }) });
   return (
     <Stack>
-      <Switch label="May sign on" checked={user.enabled} disabled={state.isPending}
-        onChange={(e) => state.mutate(e.currentTarget.checked)} />
+      <Switch label="May sign on" checked={form.enabled ?? user.enabled} onChange={(e) => set({ ...form, enabled: e.currentTarget.checked })} />
       {!user.enabled && <Text size="sm" c="dimmed">Disabled because: {user.disabled_because}</Text>}
-      <ProblemAlert error={state.error} />
       <LeaverMail of={{ user: user.id }} />
       {user.mapped ? (
         <Text size="sm">The password lives in the external directory. Names: {[...user.login_names, ...user.principals].join(", ") || "—"}</Text>
-      ) : (
+      ) : user.purpose === "person" && (
         <Stack gap="xs">
-          <NewPassword password={password} set={setPassword} name={user.name} error={set.error} />
-          <Group>
-            <Button variant="default" onClick={() => set.mutate()} loading={set.isPending} disabled={password === ""}>Set the password</Button>
-          </Group>
-          {set.isSuccess && <Alert color="green" role="status">The password is set.</Alert>}
-          {user.has_password && (
-            <Switch label="Must choose a new password at the next sign-on" description="The pages ask for it; mail programs are refused until then." checked={user.must_change_password}
-              disabled={ask.isPending} onChange={(e) => ask.mutate(e.currentTarget.checked)} />
+          <NewPassword password={form.password} set={(password) => set({ ...form, password })} name={user.name} error={error}
+            description={user.has_password ? "Leave this field empty to keep the current password." : undefined} />
+          {(user.has_password || form.password !== "") && (
+            <Switch label="Must choose a new password at the next sign-on" description="The pages ask for it; mail programs are refused until then."
+              checked={form.mustChange ?? user.must_change_password} onChange={(e) => set({ ...form, mustChange: e.currentTarget.checked })} />
           )}
-          <ProblemAlert error={set.error ?? ask.error} />
         </Stack>
       )}
       <Group>

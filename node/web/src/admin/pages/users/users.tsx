@@ -21,7 +21,7 @@ import { MailboxPlace } from "../cluster/mailbox";
 import { Photo } from "./photo";
 import { RemoveUser, Successor } from "./remove";
 import { SeveralEditor } from "./several";
-import { NewPassword, SignOn } from "./sign-on";
+import { NewPassword, saveSignOn, SignOn, type SignOnForm } from "./sign-on";
 import { useTemplates } from "./templates";
 
 type User = Schemas["UserView"];
@@ -73,12 +73,18 @@ function StateBadge({ user }: { user: User }) {
 }
 
 export function ExistingUser({ id, close, tab }: { id: string; close: () => void; tab?: "sharing" }) {
-  const query = useQuery({ queryKey: ["users", id], queryFn: () => api("get", "/users/{id}", { at: { id } }), gcTime: 0,
+  const query = useQuery({ queryKey: ["users", id], queryFn: () => api("get", "/users/{id}", { at: { id } }), gcTime: 0, refetchOnMount: "always",
     refetchInterval: (now) => (now.state.data?.successor ? LIVE : false) });
-  if (!query.data) {
+  // The form is initialised once, so it must not start from a cached version.
+  if (!query.data || !query.isFetchedAfterMount) {
     return <Editor title="User" opened onClose={close}>{query.error ? <ProblemAlert error={query.error} /> : <Text>Loading …</Text>}</Editor>;
   }
-  return <UserEditor key={query.data.changed} before={query.data} close={close} first={tab} />;
+  return <UserEditor before={query.data} close={close} first={tab} />;
+}
+
+/** The stored values that saving the dialog overwrites, in a form that can be compared. */
+function editableFields(user: User): string {
+  return JSON.stringify([accountForm(user), user.person, user.rights, user.quota_bytes, user.quota_items, user.own_domain_only, user.max_message_bytes]);
 }
 
 function UserEditor({ before, close, first }: { before?: User; close: () => void; first?: "sharing" }) {
@@ -96,11 +102,16 @@ function UserEditor({ before, close, first }: { before?: User; close: () => void
   const [mustChange, setMustChange] = useState(false);
   const [template, setTemplate] = useState<string | null>(null);
   const [tab, setTab] = useState<string | null>(readOnly ? "account" : first ?? "account");
+  // A tab loads its data when it is first opened. It then stays mounted, so that Save includes its input.
+  const [visited, setVisited] = useState([tab]);
+  const [signOn, setSignOn] = useState<SignOnForm>({ password: "" });
+  // This is the version of the user that the form is based on; `before` follows refetches.
+  const [base, setBase] = useState(before);
   const templates = useTemplates().data ?? [];
   const save = useMutation({
-    mutationFn: () => {
+    mutationFn: async () => {
       const body = {
-        ...accountInput(account, before),
+        ...accountInput(account),
         person,
         rights: own,
         quota_bytes: quota === "" ? null : Math.round(Number(quota) * 1048576),
@@ -108,10 +119,22 @@ function UserEditor({ before, close, first }: { before?: User; close: () => void
         own_domain_only: inside,
         max_message_bytes: largest === "" ? null : Math.round(Number(largest) * 1048576),
       };
-      return before
-        ? api("put", "/users/{id}", { at: { id: before.id }, body })
-        : api("post", "/users", { body: { ...body, password: password || null, template, must_change_password: mustChange && password !== "" } });
+      if (!base) {
+        await api("post", "/users", { body: { ...body, password: password || null, template, must_change_password: mustChange && password !== "" } });
+        return;
+      }
+      const at = { id: base.id };
+      // A new photo or state also advances `changed`. Only a change to the fields of this form is a conflict.
+      const current = await api("get", "/users/{id}", { at });
+      const { changed } = editableFields(current) === editableFields(base) ? current : base;
+      const saved = await api("put", "/users/{id}", { at, body: { ...body, changed } });
+      // If the next step fails, a second attempt must start from this version, which has the old address after a rename.
+      setBase(saved);
+      setAccount(accountForm(saved));
+      await saveSignOn(saved, signOn);
     },
+    // Some of the requests may have succeeded.
+    onError: () => void queries.invalidateQueries({ queryKey: ["users"] }),
     onSuccess: async () => {
       close();
       await queries.invalidateQueries();
@@ -122,7 +145,7 @@ function UserEditor({ before, close, first }: { before?: User; close: () => void
     <Editor title={title} opened onClose={close} busy={save.isPending} error={save.error} onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && before.removable && <RemoveUser user={before} onRemoved={close} />}>
       {before && <Successor user={before} />}
-      <Tabs value={tab} onChange={setTab} keepMounted>
+      <Tabs value={tab} onChange={(next) => { setTab(next); setVisited([...visited, next]); }} keepMounted keepMountedMode="display-none">
         <Tabs.List>
           <Tabs.Tab value="account">Account</Tabs.Tab>
           <Tabs.Tab value="person">Person</Tabs.Tab>
@@ -173,10 +196,12 @@ function UserEditor({ before, close, first }: { before?: User; close: () => void
             )}
           </Stack>
         </Tabs.Panel>
-        {before && !readOnly && <Tabs.Panel value="sign-on" pt="md"><SignOn user={before} /></Tabs.Panel>}
+        {before && !readOnly && (
+          <Tabs.Panel value="sign-on" pt="md">{visited.includes("sign-on") && <SignOn user={before} form={signOn} set={setSignOn} error={save.error} />}</Tabs.Panel>
+        )}
         {before && !readOnly && (
           <Tabs.Panel value="sharing" pt="md">
-            {tab === "sharing" && (
+            {visited.includes("sharing") && (
               <Stack gap="lg">
                 <MailFolders home={`/users/${before.id}`} kind={before.purpose} />
                 <Calendars home={`/users/${before.id}`} />
@@ -186,8 +211,8 @@ function UserEditor({ before, close, first }: { before?: User; close: () => void
           </Tabs.Panel>
         )}
         {before && !readOnly && <Tabs.Panel value="bin" pt="md">{tab === "bin" && <Bin home={`/users/${before.id}`} />}</Tabs.Panel>}
-        {before && <Tabs.Panel value="clean-out" pt="md">{tab === "clean-out" && <Keeping at={`/users/${before.id}`} readOnly={readOnly} />}</Tabs.Panel>}
-        {before && rights.full && <Tabs.Panel value="mailbox" pt="md"><MailboxPlace user={before} /></Tabs.Panel>}
+        {before && <Tabs.Panel value="clean-out" pt="md">{visited.includes("clean-out") && <Keeping at={`/users/${before.id}`} readOnly={readOnly} />}</Tabs.Panel>}
+        {before && rights.full && <Tabs.Panel value="mailbox" pt="md">{visited.includes("mailbox") && <MailboxPlace user={before} />}</Tabs.Panel>}
       </Tabs>
     </Editor>
   );

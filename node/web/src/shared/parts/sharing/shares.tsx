@@ -4,6 +4,7 @@ import { type ReactNode, useState } from "react";
 import { request, type Schemas } from "../../api/client";
 import { t } from "../../language";
 import { ProblemAlert } from "../feedback";
+import { useSection } from "../form";
 import { type Home, useChange } from "./home";
 
 type Level = Schemas["AccessLevel"];
@@ -34,7 +35,7 @@ function Who(props: { label: string; description: string; value: string; set: (w
     <TextInput flex={1} miw={200} label={props.label} description={props.description} value={props.value} autoCapitalize="none" spellCheck={false}
       onChange={(e) => props.set(e.currentTarget.value)}
       onKeyDown={(e) => {
-        if (e.key !== "Enter") return;
+        if (e.key !== "Enter" || props.value.trim() === "") return;
         e.preventDefault();
         props.give();
       }} />
@@ -51,6 +52,8 @@ export function Shares(props: { home: Home; folder: string; shares: Schemas["Sha
   const levels = Object.entries(MAY).filter(([value]) => props.events || value !== "busy").map(([value, { they }]) => ({ value, label: they }));
   const title = props.title ?? t("Who else sees it");
   const give = () => share.mutate({ who, access: level });
+  const shareOnSave = useChange(() => request("post", path, { who, access: level } satisfies Schemas["ShareInput"]), () => setWho(""));
+  useSection(who.trim() !== "", shareOnSave.mutateAsync);
   return (
     <Stack gap="xs">
       <Text fw={600} size="sm">{title}</Text>
@@ -79,7 +82,10 @@ export function Shares(props: { home: Home; folder: string; shares: Schemas["Sha
 /** Who acts in the owner's name; of a shared mailbox, its members. */
 export function Deputies({ home, deputies, members }: { home: Home; deputies: Schemas["ColleagueView"][]; members?: boolean }) {
   const [who, setWho] = useState("");
-  const name = useChange(() => request("post", `${home}/deputies`, { who } satisfies Schemas["DeputyInput"]), () => setWho(""));
+  const add = () => request("post", `${home}/deputies`, { who } satisfies Schemas["DeputyInput"]);
+  const name = useChange(add, () => setWho(""));
+  const addOnSave = useChange(add, () => setWho(""));
+  useSection(who.trim() !== "", addOnSave.mutateAsync);
   const dismiss = useChange((id: string) => request("delete", `${home}/deputies/${id}`));
   const title = members ? t("Members") : t("Deputies");
   return (
