@@ -18,6 +18,20 @@ pub enum RelayTls {
     None,
 }
 
+/// The DKIM signatures that are added to mail sent through a relay host.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum RelayDkim {
+    /// The RSA and Ed25519 signatures are added, as in direct delivery.
+    Both,
+    /// One RSA signature is added, which does not cover `Date` and `Message-ID`. This is the default because Amazon SES rejects a
+    /// second signature and replaces those two fields.
+    #[default]
+    Rsa,
+    /// No signature is added, because the relay host signs the mail itself.
+    None,
+}
+
 /// A relay host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -34,6 +48,8 @@ pub struct Relay {
     pub user: String,
     /// The password, sealed by `auth`'s vault.
     pub password: Vec<u8>,
+    /// The DKIM signatures that are added to mail sent through this host.
+    pub dkim: RelayDkim,
 }
 
 impl Relay {

@@ -41,6 +41,9 @@ const FIELDS: &[&str] = &[
     "List-Unsubscribe-Post",
 ];
 
+/// Relay services such as Amazon SES replace these fields, which would invalidate a signature that covers them.
+const REPLACED_BY_RELAYS: &[&str] = &["Date", "Message-ID"];
+
 /// The keys of a domain, as they are sealed.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Keys {
@@ -116,33 +119,55 @@ fn with_algorithm(key: &[u8]) -> Vec<u8> {
 pub struct Signer {
     rsa: DkimSigner<RsaKey<Sha256>, Done>,
     ed25519: DkimSigner<Ed25519Key, Done>,
+    rsa_for_relay: DkimSigner<RsaKey<Sha256>, Done>,
 }
 
 impl Signer {
     /// With these keys.
     pub fn new(domain: &str, keys: &Keys) -> Result<Self, String> {
         Ok(Self {
-            rsa: signer(keys.rsa()?, domain, format!("{}r", keys.selector)),
-            ed25519: signer(keys.ed25519()?, domain, format!("{}e", keys.selector)),
+            rsa: signer(keys.rsa()?, domain, format!("{}r", keys.selector), &[]),
+            ed25519: signer(keys.ed25519()?, domain, format!("{}e", keys.selector), &[]),
+            rsa_for_relay: signer(
+                keys.rsa()?,
+                domain,
+                format!("{}r", keys.selector),
+                REPLACED_BY_RELAYS,
+            ),
         })
     }
 
     /// The fields that go in front of a message.
     pub fn sign(&self, message: &[u8]) -> Result<String, String> {
-        // the crate hashes lines of spaces at the end of a body, which a relaxed body does not have
-        let message = without_blank_end(message);
-        let rsa = self.rsa.sign(message).map_err(|error| error.to_string())?;
-        let ed25519 = self.ed25519.sign(message).map_err(|error| error.to_string())?;
-        // where a line ends with the signature, the crate folds before the last `;`. dkimpy takes that space for signed.
-        Ok((rsa.to_header() + &ed25519.to_header()).replace("\r\n\t;\r\n", ";\r\n"))
+        Ok(signature(&self.rsa, message)? + &signature(&self.ed25519, message)?)
+    }
+
+    /// Returns a single RSA `DKIM-Signature` field that remains valid when a relay host replaces `Date` and `Message-ID`.
+    pub fn sign_for_relay(&self, message: &[u8]) -> Result<String, String> {
+        signature(&self.rsa_for_relay, message)
     }
 }
 
-fn signer<K: SigningKey>(key: K, domain: &str, selector: String) -> DkimSigner<K, Done> {
+fn signature<K: SigningKey>(
+    signer: &DkimSigner<K, Done>,
+    message: &[u8],
+) -> Result<String, String> {
+    // mail-auth hashes whitespace-only lines at the end of the body, which relaxed canonicalization removes.
+    let signature = signer.sign(without_blank_end(message)).map_err(|error| error.to_string())?;
+    // If the signature fills its last line, mail-auth folds before the final `;`, and dkimpy treats that whitespace as signed.
+    Ok(signature.to_header().replace("\r\n\t;\r\n", ";\r\n"))
+}
+
+fn signer<K: SigningKey>(
+    key: K,
+    domain: &str,
+    selector: String,
+    unsigned: &[&str],
+) -> DkimSigner<K, Done> {
     DkimSigner::from_key(key)
         .domain(domain)
         .selector(selector)
-        .headers(FIELDS.iter().copied())
+        .headers(FIELDS.iter().copied().filter(|field| !unsigned.contains(field)))
         .header_canonicalization(Canonicalization::Relaxed)
         .body_canonicalization(Canonicalization::Relaxed)
 }

@@ -19,6 +19,17 @@ pub(super) enum Protection {
     None,
 }
 
+/// The DKIM signatures that are added to mail sent through a relay host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum DkimSignatures {
+    /// Add the RSA and Ed25519 signatures, as in direct delivery.
+    Both,
+    /// Add one RSA signature that does not cover Date and Message-ID, as Amazon SES requires.
+    Rsa,
+    /// Add no signature, because the relay host signs the mail itself.
+    None,
+}
+
 /// A server, and how to sign on there.
 #[derive(Debug, Args)]
 pub(super) struct Server {
@@ -79,6 +90,9 @@ pub(super) enum RelayCommand {
     Set {
         #[command(flatten)]
         server: Server,
+        /// The DKIM signatures to add. Without this option the stored value is kept; a new relay host starts with rsa.
+        #[arg(long, value_enum)]
+        dkim: Option<DkimSignatures>,
         #[command(flatten)]
         whose: Whose,
     },
@@ -98,8 +112,11 @@ pub(super) async fn relay(session: &Session, command: RelayCommand) -> Result<()
         RelayCommand::Show(whose) => {
             session.print_object(&session.get(&path(session, &whose).await?).await?)
         }
-        RelayCommand::Set { server, whose } => {
-            let body = server.body()?;
+        RelayCommand::Set { server, dkim, whose } => {
+            let mut body = server.body()?;
+            if let Some(dkim) = dkim.and_then(|dkim| dkim.to_possible_value()) {
+                body["dkim"] = json!(dkim.get_name());
+            }
             let name = body["host"].as_str().unwrap_or_default().to_owned();
             let relay = session.put(&path(session, &whose).await?, &body).await?;
             let port = relay.get("port").and_then(Value::as_u64).unwrap_or_default();

@@ -249,7 +249,8 @@ def said(index):
     except dkim.ValidationError:
         right = False
     return f\"{message.signature_fields[b'a'].decode()} {right}\"
-print(said(0), said(1), sep=', ', end='')
+count = sum(name.lower() == b'dkim-signature' for name, _ in message.headers)
+print(*map(said, range(count)), sep=', ', end='')
 ";
     let mut python = Command::new(mail_checks().join("python"));
     let output = python.args(["-c", SCRIPT, &serde_json::to_string(texts).unwrap(), message]);
@@ -318,4 +319,15 @@ async fn what_is_signed_here_is_believed_and_cannot_be_added_to() {
             assert!(!outcomes.contains(&Outcome::Pass), "{field} {outcomes:?} {signed}");
         }
     }
+
+    // The signature for a relay host survives a new Date and Message-ID, but not a new subject.
+    let message = |day: u8, subject: &str| {
+        format!(
+            "From: a@good.test\r\nDate: {day} Dec 2026 10:00:00 +0000\r\nMessage-ID: <{day}@good.test>\r\n\
+             Subject: {subject}\r\n\r\nhello\r\n"
+        )
+    };
+    let signature = signer.sign_for_relay(message(1, "x").as_bytes()).unwrap();
+    assert_eq!(dkimpy(&table, &format!("{signature}{}", message(2, "x"))), "rsa-sha256 True");
+    assert_eq!(dkimpy(&table, &format!("{signature}{}", message(1, "y"))), "rsa-sha256 False");
 }

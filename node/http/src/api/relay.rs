@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
-use posthouse_directory::{Change, DomainId, Relay, RelayTls, name};
+use posthouse_directory::{Change, DomainId, Relay, RelayDkim, RelayTls, name};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -24,6 +24,16 @@ pub(crate) enum Protection {
     None,
 }
 
+/// The DKIM signatures that are added to mail sent through a relay host: `both` (RSA and Ed25519), `rsa` (one RSA signature that does
+/// not cover Date and Message-ID, as Amazon SES requires) or `none`.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum DkimSignatures {
+    Both,
+    Rsa,
+    None,
+}
+
 /// A relay host, without its password.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct RelayView {
@@ -37,6 +47,8 @@ pub(crate) struct RelayView {
     ca: String,
     /// Name to sign on with; empty: nobody signs on.
     user: String,
+    /// The DKIM signatures that are added to mail sent through this host.
+    dkim: DkimSignatures,
 }
 
 /// A relay host to be set.
@@ -56,6 +68,9 @@ pub(crate) struct RelayInput {
     user: String,
     /// Its password; left out: as it is.
     password: Option<String>,
+    /// The DKIM signatures to add. If the field is omitted, the stored value is kept; a new relay host starts with `rsa`. The field
+    /// does not apply to ETRN servers, to which no mail is sent.
+    dkim: Option<DkimSignatures>,
 }
 
 fn view(relay: Option<Relay>) -> Json<RelayView> {
@@ -64,13 +79,18 @@ fn view(relay: Option<Relay>) -> Json<RelayView> {
 
 impl From<Relay> for RelayView {
     fn from(relay: Relay) -> Self {
-        let Relay { host, port, tls, ca, user, .. } = relay;
+        let Relay { host, port, tls, ca, user, dkim, .. } = relay;
         let tls = match tls {
             RelayTls::StartTls => Protection::StartTls,
             RelayTls::Tls => Protection::Tls,
             RelayTls::None => Protection::None,
         };
-        Self { host, port, tls, ca, user }
+        let dkim = match dkim {
+            RelayDkim::Both => DkimSignatures::Both,
+            RelayDkim::Rsa => DkimSignatures::Rsa,
+            RelayDkim::None => DkimSignatures::None,
+        };
+        Self { host, port, tls, ca, user, dkim }
     }
 }
 
@@ -99,6 +119,12 @@ impl RelayInput {
             }
             Protection::None => RelayTls::None,
         };
+        let dkim = match self.dkim {
+            Some(DkimSignatures::Both) => RelayDkim::Both,
+            Some(DkimSignatures::Rsa) => RelayDkim::Rsa,
+            Some(DkimSignatures::None) => RelayDkim::None,
+            None => before.as_ref().map(|before| before.dkim).unwrap_or_default(),
+        };
         let same = before.filter(|before| (&before.host, &before.user) == (&host, &user));
         let password = match (self.password, same) {
             _ if user.is_empty() => Vec::new(),
@@ -115,7 +141,7 @@ impl RelayInput {
             (_, true) => 25,
         };
         let port = self.port.filter(|port| *port > 0).unwrap_or(usual);
-        Ok(Some(Relay { host, port, tls, ca, user, password }))
+        Ok(Some(Relay { host, port, tls, ca, user, password, dkim }))
     }
 }
 

@@ -9,6 +9,7 @@ mod connections;
 mod devices;
 mod domains_apart;
 mod naming;
+mod relay;
 mod session;
 mod sharing;
 mod support;

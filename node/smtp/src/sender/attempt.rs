@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use posthouse_directory::RelayTls;
+use posthouse_directory::{RelayDkim, RelayTls};
 use posthouse_filter::results;
 
 use super::{
@@ -110,7 +110,8 @@ impl SenderContext {
         match job.work.message().await {
             Ok(message) => {
                 let message = strip_last_hop(&message.0);
-                let signatures = self.signatures(message).await;
+                let dkim = relay.as_ref().map_or(RelayDkim::Both, |relay| relay.dkim);
+                let signatures = self.signatures(message, dkim).await;
                 // what only this server reads is nobody else's business
                 let own = results::without_own(message);
                 let message = [signatures.as_bytes(), own.as_deref().unwrap_or(message)].concat();
@@ -253,6 +254,7 @@ impl SenderContext {
             protection: RelayTls::StartTls,
             tls,
             account: None,
+            dkim: RelayDkim::Both,
             talk: None,
         };
         Client::connect_relay(to.address, &self.host, &relay, &self.stop).await

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use posthouse_auth::Authenticator;
-use posthouse_directory::{Relay, RelayTls};
+use posthouse_directory::{Relay, RelayDkim, RelayTls};
 
 use super::{SenderContext, tls};
 
@@ -19,6 +19,7 @@ pub(super) struct RelayTo {
     pub(super) tls: Arc<rustls::ClientConfig>,
     /// Name and password.
     pub(super) account: Option<(String, String)>,
+    pub(super) dkim: RelayDkim,
     /// Whoever wants to see what is said.
     pub(super) talk: Option<Talk>,
 }
@@ -26,7 +27,7 @@ pub(super) struct RelayTo {
 impl RelayTo {
     /// The error is what an administrator has to mend.
     pub(super) fn of(relay: Relay, auth: Option<&Authenticator>) -> Result<Self, String> {
-        let Relay { host, port, tls: protection, ca, user, password } = relay;
+        let Relay { host, port, tls: protection, ca, user, password, dkim } = relay;
         let tls = tls::checked(&ca)?;
         let account = match user.is_empty() {
             true => None,
@@ -36,7 +37,7 @@ impl RelayTo {
                 Some((user, secret.ok_or("its password cannot be read: set it anew")?))
             }
         };
-        Ok(Self { host, port, protection, tls, account, talk: None })
+        Ok(Self { host, port, protection, tls, account, dkim, talk: None })
     }
 }
 

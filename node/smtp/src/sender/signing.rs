@@ -3,7 +3,7 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use posthouse_directory::DomainId;
+use posthouse_directory::{DomainId, RelayDkim};
 use posthouse_filter::sign::{Keys, Signer};
 use posthouse_message::{Header, addresses};
 
@@ -32,7 +32,12 @@ pub(super) fn is_of_user(header: &Header<'_>) -> bool {
 
 impl SenderContext {
     /// The signatures of a message that one of our users has written; empty: there are none.
-    pub(super) async fn signatures(&self, message: &[u8]) -> String {
+    pub(super) async fn signatures(&self, message: &[u8], dkim: RelayDkim) -> String {
+        let sign = match dkim {
+            RelayDkim::Both => Signer::sign,
+            RelayDkim::Rsa => Signer::sign_for_relay,
+            RelayDkim::None => return String::new(),
+        };
         let header = Header::of(message);
         let by_user = is_of_user(&header);
         let from = header.all("From").next().filter(|_| by_user).map(|field| header.text(&field));
@@ -42,7 +47,7 @@ impl SenderContext {
             return String::new();
         };
         let Some(signer) = self.signer(domain.id, &domain.name).await else { return String::new() };
-        signer.sign(message).unwrap_or_else(|error| {
+        sign(&signer, message).unwrap_or_else(|error| {
             tracing::warn!(target: "warning", domain = %domain.name, error, "a message is not signed");
             String::new()
         })

@@ -1,6 +1,6 @@
 //! Mail for outside by a relay host.
 
-use posthouse_directory::{Actor, Pickup, Relay, RelayTls};
+use posthouse_directory::{Actor, Change, Pickup, Relay, RelayDkim, RelayTls, Space};
 
 use crate::support;
 use crate::support::{
@@ -31,7 +31,7 @@ async fn relay(site: &Site, script: Script) -> (NextHop, Relay) {
         tls: RelayTls::StartTls,
         ca: hop.certificate.clone(),
         user: "company".into(),
-        password: Vec::new(),
+        ..Relay::default()
     };
     (hop, relay)
 }
@@ -54,6 +54,46 @@ async fn all_mail_for_outside_goes_by_the_relay_host_that_is_set() {
         "{commands:?}"
     );
     site.wait_for_spool(<[_]>::is_empty).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_dkim_setting_of_a_relay_host_selects_the_signatures() {
+    let site = Site::new().await;
+    let actor = || Actor::System("test".into());
+    let domain = site.directory.domain_named("example.test").unwrap().id;
+    let keys = posthouse_filter::sign::Keys::generate("s").unwrap();
+    let secret = serde_json::to_vec(&keys).unwrap();
+    site.auth.put_secret(actor(), &posthouse_smtp::secret_name(domain), &secret).await.unwrap();
+    for record in keys.records().unwrap() {
+        site.dns.text(&format!("{}.example.test", record.name), &record.value);
+    }
+    let send = async || {
+        let message = "From: anna@example.test\r\nSubject: x\r\n\r\nhello\r\n";
+        site.signed_on("anna").await.mail("anna@example.test", &["pal@far.test"], message).await;
+    };
+
+    // Like Amazon SES, this host rejects a second signature. Its stored document has no `dkim` field.
+    let (hop, strict) = relay(&site, Script { max_signatures: 1, ..SECURE }).await;
+    let stored = serde_json::json!({ "host": strict.host, "port": strict.port, "ca": strict.ca });
+    let value = Some(stored.to_string());
+    let change = Change::PutDocument { space: Space::Relay, key: vec![0; 16], value };
+    site.directory.change(actor(), change).await.unwrap();
+    send().await;
+    let text = hop.wait(1).await.remove(0);
+    assert!(text.starts_with("DKIM-Signature: v=1; a=rsa-sha256;"), "{text}");
+    let signed_fields = text.split(';').find(|tag| tag.trim().starts_with("h=")).unwrap();
+    assert!(signed_fields.contains("Subject"), "{text}");
+    assert!(!signed_fields.contains("Date") && !signed_fields.contains("Message-ID"), "{text}");
+
+    set(&site, &Relay { dkim: RelayDkim::None, ..strict.clone() }, "of the company").await;
+    send().await;
+    assert!(!hop.wait(2).await[1].contains("DKIM-Signature"));
+
+    set(&site, &Relay { dkim: RelayDkim::Both, ..strict }, "of the company").await;
+    send().await;
+    site.wait_for_spool(<[_]>::is_empty).await;
+    let inbox = site.inbox("anna").await;
+    assert!(inbox.len() == 1 && inbox[0].contains("Duplicate header"), "{inbox:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

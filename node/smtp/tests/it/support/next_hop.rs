@@ -56,6 +56,8 @@ pub struct Script {
     pub early: Option<(usize, &'static str)>,
     /// Hangs up behind an answer that starts like this.
     pub last: Option<&'static str>,
+    /// A message with more `DKIM-Signature` fields than this is rejected.
+    pub max_signatures: usize,
 }
 
 pub const POLITE: Script = Script {
@@ -70,6 +72,7 @@ pub const POLITE: Script = Script {
     clear: None,
     early: None,
     last: None,
+    max_signatures: usize::MAX,
 };
 
 #[derive(Default)]
@@ -211,7 +214,11 @@ impl NextHop {
                             return None;
                         }
                     }
-                    let reply = {
+                    let lines = text.split(|byte| *byte == b'\n');
+                    let signatures = lines.filter(|line| line.starts_with(b"DKIM-Signature:"));
+                    let reply = if signatures.count() > script.max_signatures {
+                        "554 Transaction failed: Duplicate header 'DKIM-Signature'.".to_owned()
+                    } else {
                         let mut seen = seen.lock().unwrap();
                         let reply = script.end.get(seen.ends).copied().unwrap_or("250 2.0.0 taken");
                         seen.ends += 1;

@@ -14,9 +14,15 @@ const TLS = [
   { value: "none", label: "None: a server in the same network" },
 ];
 
+const DKIM: { value: Relay["dkim"]; label: string }[] = [
+  { value: "rsa", label: "RSA only (recommended)" },
+  { value: "both", label: "RSA and Ed25519" },
+  { value: "none", label: "None: the relay host signs the mail" },
+];
+
 /** What a server's fields begin with. The password is never shown. */
 export function serverInput(found?: Relay): Input {
-  return { host: found?.host ?? "", port: found?.port || null, tls: (found?.tls ?? "starttls") as Input["tls"], user: found?.user ?? "", password: null, ca: found?.ca ?? "" };
+  return { host: found?.host ?? "", port: found?.port || null, tls: (found?.tls ?? "starttls") as Input["tls"], user: found?.user ?? "", password: null, ca: found?.ca ?? "", dkim: found?.dkim ?? null };
 }
 
 /** A server, and how to sign on there. */
@@ -72,6 +78,10 @@ function Form(props: Parameters<typeof RelayForm>[0] & { found: Relay }) {
   return (
     <Stack>
       <ServerFields value={input} found={found} without={props.without} readOnly={readOnly} error={save.error} onChange={setInput} />
+      {input.host?.trim() !== "" && (
+        <Select label="DKIM signatures" description="RSA only leaves Date and Message-ID unsigned, because some relay hosts replace them. Amazon SES rejects mail with two signatures."
+          data={DKIM} value={input.dkim} allowDeselect={false} readOnly={readOnly} onChange={(dkim) => setInput({ ...input, dkim: dkim as Input["dkim"] })} />
+      )}
       <ProblemAlert error={save.error} />
       {!readOnly && <Group><Button loading={save.isPending} onClick={() => save.mutate()}>Save</Button>{save.isSuccess && <Text size="sm" role="status">Saved</Text>}</Group>}
       {found.host && props.test && !readOnly && <Test test={props.test} />}
