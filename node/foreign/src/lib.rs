@@ -10,6 +10,7 @@ pub mod imap;
 pub mod people;
 pub mod saved;
 mod source;
+pub mod spreadsheet;
 mod text;
 mod xml;
 

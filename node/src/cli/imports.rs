@@ -10,6 +10,7 @@ use std::{
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use hyper::Method;
+use posthouse_foreign::spreadsheet::escape_formulas;
 use serde_json::{Value, json};
 
 use super::{
@@ -267,7 +268,9 @@ fn keep_passwords(file: &mut File, report: &mut Value) -> Result<()> {
     for row in report["rows"].as_array_mut().into_iter().flatten() {
         let password = row.as_object_mut().and_then(|row| row.remove("password"));
         if let Some(password) = password.as_ref().and_then(Value::as_str) {
-            writeln!(file, "{};{password}", row["name"].as_str().unwrap_or_default())?;
+            // A generated password starts with a letter and needs no escaping.
+            let name = escape_formulas(row["name"].as_str().unwrap_or_default());
+            writeln!(file, "{name};{password}")?;
         }
     }
     Ok(file.sync_data()?)

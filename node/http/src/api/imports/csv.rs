@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use posthouse_foreign::spreadsheet::escape_formulas;
+
 /// Most records of one file.
 const MAX_RECORDS: usize = 20_000;
 /// Most fields of one record; exports of mail servers have hundreds of columns.
@@ -110,9 +112,11 @@ fn typographic(text: &str, ends: [char; 2]) -> Option<(Cow<'_, str>, &str)> {
     })
 }
 
-/// One line of a table; what [`parse`] reads from it is the same but for blanks around it and carriage returns.
+/// Formats one record, with formulas escaped. [`parse`] returns the escaped fields, trimmed and without carriage returns.
 pub(super) fn line<'a>(fields: impl IntoIterator<Item = &'a str>) -> String {
-    let quoted = fields.into_iter().map(|field| format!("\"{}\"", field.replace('"', "\"\"")));
+    let quoted = fields
+        .into_iter()
+        .map(|field| format!("\"{}\"", escape_formulas(field).replace('"', "\"\"")));
     quoted.collect::<Vec<_>>().join(";") + "\n"
 }
 

@@ -1,6 +1,7 @@
 //! What the columns of a table mean.
 
 use posthouse_directory::{Person, name};
+use posthouse_foreign::spreadsheet::unescape_formulas;
 use serde_json::{Map, Value};
 
 use super::{columns::Column, csv};
@@ -203,6 +204,8 @@ fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> 
         user.problem = Some(format!("{has} fields for {of} columns: are the separators right?"));
     }
     for (text, (column, _)) in record.fields.into_iter().zip(columns) {
+        // No export escapes a password, so an apostrophe in one is always part of it.
+        let text = if *column == Column::Password { text } else { unescape_formulas(&text) };
         match column {
             Column::Name => fill(&mut user.name, one_line(&text).to_lowercase()),
             // exports have stars there
@@ -314,6 +317,32 @@ mod tests {
         {
             assert_eq!(user.person[field], text);
         }
+    }
+
+    #[test]
+    fn formulas_are_exported_as_text_and_imported_unchanged() {
+        for text in ["=1+1", "@SUM(1,-1)", "+49 30 1", "-x", "'=1", "'t Hooft", "x,=1+1"] {
+            let person = Person { title: text.into(), ..Person::default() };
+            let exported = line(&Written {
+                name: "-anna",
+                display_name: text,
+                description: text,
+                addresses: &[],
+                groups: &["=staff".into(), "+sales".into()],
+                person: &person,
+            });
+            for cell in exported.split([';', ',']) {
+                assert!(!cell.trim_matches('"').starts_with(['=', '+', '-', '@']), "{exported}");
+            }
+            let table = Table::read(&(csv::line(COLUMNS) + &exported));
+            let user = table.unwrap_or_else(|error| panic!("{error}")).users.remove(0);
+            assert_eq!([&user.name, &user.display_name, &user.description], ["-anna", text, text]);
+            assert_eq!(user.person["title"], text);
+            assert_eq!(user.groups, ["=staff", "+sales"]);
+        }
+        let table = Table::read("Name;Password\nanna;'=secret\n");
+        let user = table.unwrap_or_else(|error| panic!("{error}")).users.remove(0);
+        assert_eq!(user.password.as_deref(), Some("'=secret"));
     }
 
     #[test]

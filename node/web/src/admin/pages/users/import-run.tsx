@@ -4,7 +4,7 @@ import { useBlocker } from "@tanstack/react-router";
 import { useState } from "react";
 
 import { api, type Schemas, sentence } from "../../../shared/api/client";
-import { saveText } from "../../../shared/format";
+import { escapeFormulas, saveText } from "../../../shared/format";
 import { Empty, ProblemAlert } from "../../../shared/parts/feedback";
 import { Listing, Pages } from "../../../shared/parts/listing";
 
@@ -69,7 +69,7 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
     enableBeforeUnload: () => unsaved || make.isPending,
   });
   const save = () => {
-    saveText("posthouse-passwords.csv", `Name;Password\n${passwords.map((row) => `${row.name};${row.password}\n`).join("")}`);
+    saveText("posthouse-passwords.csv", `Name;Password\n${passwords.map((row) => `${escapeFormulas(row.name)};${row.password}\n`).join("")}`);
     setSaved(true);
   };
   const all = done.size + waiting.length;
