@@ -63,7 +63,7 @@ pub use networks::{NetworkGroup, network_names};
 pub use person::{Person, PersonView};
 pub use pickup::Pickup;
 pub use publication::Publication;
-pub use relay::{Relay, RelayTls};
+pub use relay::{Relay, RelayDkim, RelayTls};
 pub use resolve::{Resolution, ResolveStep, Target, Waiting};
 pub use sending::SendAs;
 pub use settings::*;
