@@ -34,6 +34,11 @@ pub(crate) type Params = Vec<(String, String)>;
 /// The value in lower case and its parameters: names in lower case. Pieces of RFC 2231 are one again; what is beyond ASCII in them
 /// stays encoded, as `name*`, which is what clients know (RFC 2231 §6).
 pub(crate) fn parse(value: &str) -> (String, Params) {
+    parse_checked(value).0
+}
+
+/// Like [`parse`], and also returns whether every parameter was read.
+pub(crate) fn parse_checked(value: &str) -> ((String, Params), bool) {
     let mut scan = Scan { text: value, at: 0, unclosed: false, unquoted: false };
     let first = scan.first();
     let mut params = Vec::new();
@@ -42,7 +47,8 @@ pub(crate) fn parse(value: &str) -> (String, Params) {
     {
         params.extend(param);
     }
-    (first, join(params))
+    let is_complete = params.len() < MAX_PARAMS || scan.param().is_none();
+    ((first, join(params)), is_complete)
 }
 
 /// The value of a parameter as text, whichever way it is written.

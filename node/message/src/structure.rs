@@ -120,6 +120,13 @@ impl Structure {
     /// part. Takes time in proportion to the length; up to a second for the largest, so not for the
     /// async runtime.
     pub fn parse(message: &[u8]) -> Self {
+        walk::structure(message).0
+    }
+
+    /// Like [`Self::parse`], and also returns whether the result describes every part. It does not if
+    /// the parser skipped a part, or cut short a field that gives a part's type, name or encoding.
+    /// A content filter must not report such a message as checked.
+    pub fn parse_checked(message: &[u8]) -> (Self, bool) {
         walk::structure(message)
     }
 }

@@ -66,7 +66,7 @@ pub(super) fn gzip(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> K
 /// Files of a tar (POSIX.1-2017, pax, *ustar Interchange Format*).
 pub(super) fn tar(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Kind {
     const BLOCK: usize = 512;
-    let mut at = 0;
+    let (mut at, mut long_name) = (0, None);
     while let Some(header) =
         bytes.get(at..at + BLOCK).filter(|header| header.iter().any(|b| *b != 0))
     {
@@ -80,8 +80,20 @@ pub(super) fn tar(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Ki
         let Some(file) = start.checked_add(size).and_then(|end| bytes.get(start..end)) else {
             return Kind::Unchecked;
         };
-        if matches!(header.get(156), Some(b'0' | 0)) {
-            look.file(&within(name, &text(0..100)), file, Kind::Other, depth + 1);
+        match header.get(156) {
+            // GNU tar and pax store a long name in an entry before the file.
+            Some(b'L') => long_name = Some(String::from_utf8_lossy(file).into_owned()),
+            Some(b'x') => {
+                let records = String::from_utf8_lossy(file);
+                let path = records.lines().find_map(|record| record.split_once(" path="));
+                long_name = path.map(|(_, path)| path.to_owned());
+            }
+            // Links, devices, directories and global headers have no content.
+            Some(b'1'..=b'6' | b'g' | b'K') => long_name = None,
+            _ => {
+                let inner = long_name.take().unwrap_or_else(|| text(0..100));
+                look.file(&within(name, &inner), file, Kind::Other, depth + 1);
+            }
         }
         at = start + size.next_multiple_of(BLOCK);
     }

@@ -1,5 +1,7 @@
 //! What the bytes of a file say.
 
+use posthouse_message::Header;
+
 use super::Kind;
 
 /// What has files within.
@@ -12,6 +14,8 @@ pub(super) enum Container {
     Compound,
     /// `winmail.dat` (MS-OXTNEF).
     Tnef,
+    /// A MIME message: an `.eml` file, or a message/rfc822 part with a transfer encoding.
+    Message,
     /// It is packed in a way that is not read here.
     Unknown,
 }
@@ -76,6 +80,12 @@ pub(super) fn holds(bytes: &[u8]) -> Option<Container> {
         | [b'B', b'Z', b'h', b'1'..=b'9', ..]
         | [0x28, 0xb5, 0x2f, 0xfd, ..] => Container::Unknown,
         _ if bytes.get(257..262) == Some(b"ustar") => Container::Tar,
+        _ if is_mime_message(bytes) => Container::Message,
         _ => return None,
     })
+}
+
+fn is_mime_message(bytes: &[u8]) -> bool {
+    let mut fields = Header::of(bytes).fields();
+    fields.any(|field| field.is("Content-Type") || field.is("Content-Disposition"))
 }

@@ -1,4 +1,4 @@
-//! What is attached, by its content: files within archives, Office files and `winmail.dat` too.
+//! What is attached, by its content: files within archives, attached messages, Office files and `winmail.dat` too.
 //!
 //! Name, declared type and first bytes are three answers, and the worst counts. All limits hold for one message together: what lies beyond
 //! is [`Kind::Unchecked`], which is a result of its own.
@@ -14,7 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use posthouse_message::{Part, Structure, quoted_printable};
+use posthouse_message::{Header, Part, Structure, quoted_printable};
 
 /// Deepest nesting of archives.
 const MAX_DEPTH: usize = 5;
@@ -26,6 +26,10 @@ const MAX_BYTES: u64 = 200 << 20;
 const MAX_TIME: Duration = Duration::from_secs(5);
 /// Longest name that is kept, in characters.
 const MAX_NAME: usize = 255;
+/// Maximum number of Content-Type and Content-Disposition fields that are read in one part.
+const MAX_FIELDS: usize = 8;
+/// The name under which skipped parts are reported, since their file names are unknown.
+const SKIPPED: &str = "MIME parts";
 
 /// What a file is, the more harmful the later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,7 +83,7 @@ pub struct File {
 pub fn look(message: &[u8]) -> Vec<File> {
     let mut look =
         Look { files: Vec::new(), seen: 0, bytes: MAX_BYTES, until: Instant::now() + MAX_TIME };
-    look.part(message, &Structure::parse(message).root);
+    look.message("", message, 0);
     look.files
 }
 
@@ -92,24 +96,48 @@ struct Look {
 }
 
 impl Look {
-    fn part(&mut self, message: &[u8], part: &Part) {
+    /// Checks all parts of a message. `outer` is its file name if it is itself an attachment.
+    fn message(&mut self, outer: &str, message: &[u8], depth: usize) {
+        let (structure, is_complete) = Structure::parse_checked(message);
+        self.part(outer, message, &structure.root, depth);
+        if !is_complete {
+            self.found(&within(outer, SKIPPED), Kind::Unchecked);
+        }
+    }
+
+    fn part(&mut self, outer: &str, message: &[u8], part: &Part, depth: usize) {
         if let Some(inner) = &part.message {
-            return self.part(message, &inner.root);
+            return self.part(outer, message, &inner.root, depth);
         }
+        let header = message.get(part.header as usize..part.body as usize).unwrap_or_default();
+        let header = Header::whole(header);
         if !part.children.is_empty() {
-            return part.children.iter().for_each(|child| self.part(message, child));
+            if has_two_boundaries(&header) {
+                self.found(&within(outer, SKIPPED), Kind::Unchecked);
+            }
+            return part.children.iter().for_each(|child| self.part(outer, message, child, depth));
         }
-        let name = part.file_name();
-        let is_text = part.kind == "text" && matches!(part.subtype.as_str(), "plain" | "html");
-        if name.is_none() && is_text {
+        // The parser keeps one field of each name, but a client may choose another.
+        let fields = header.all("Content-Type").chain(header.all("Content-Disposition"));
+        let alone = fields.take(MAX_FIELDS + 1).map(|field| Structure::parse(field.raw).root);
+        let alone: Vec<Part> = alone.collect();
+        let readings = || std::iter::once(part).chain(&alone);
+        let is_text = |one: &Part| {
+            let is_text = one.kind == "text" && matches!(one.subtype.as_str(), "plain" | "html");
+            is_text && one.file_name().is_none()
+        };
+        let has_too_many = alone.len() > MAX_FIELDS;
+        if readings().all(is_text) && !has_too_many {
             return;
         }
+        let mut known = readings().map(declared).max().unwrap_or(Kind::Other);
+        let is_undecoded = part.encoding.contains("uue") || part.encoding.contains("binhex");
+        if has_too_many || is_undecoded || differ(values(&header, "Content-Transfer-Encoding")) {
+            known = known.max(Kind::Unchecked);
+        }
         let body = message.get(part.body as usize..part.end as usize).unwrap_or_default();
-        let body = decoded(body, &part.encoding);
-        let declared = names::of_type(&part.kind, &part.subtype);
-        // both names that a part can have: programs differ in which they take
-        let other = part.param("name").map_or(Kind::Other, |name| names::kind(&name));
-        self.file(&name.unwrap_or_default(), &body, declared.max(other), 0);
+        let name = readings().find_map(Part::file_name).unwrap_or_default();
+        self.file(&within(outer, &name), &decoded(body, &part.encoding), known, depth);
     }
 
     /// Looks at a file and into it.
@@ -130,7 +158,11 @@ impl Look {
             Some(content::Container::Zip) => archive::zip(self, name, bytes, depth),
             Some(content::Container::Gzip) => archive::gzip(self, name, bytes, depth),
             Some(content::Container::Tar) => archive::tar(self, name, bytes, depth),
-            Some(content::Container::Compound) => office::compound(bytes),
+            Some(content::Container::Compound) => office::compound(self, name, bytes, depth),
+            Some(content::Container::Message) => {
+                self.message(name, bytes, depth + 1);
+                Kind::Other
+            }
             Some(content::Container::Tnef) => tnef::open(self, name, bytes, depth),
             Some(content::Container::Unknown) => Kind::Unchecked,
         });
@@ -149,6 +181,30 @@ impl Look {
         self.bytes = self.bytes.checked_sub(bytes as u64)?;
         Some(())
     }
+}
+
+/// The most harmful kind that a part's media type or any of its file names indicates.
+fn declared(part: &Part) -> Kind {
+    let disposition = part.disposition.iter().flat_map(|(_, params)| params);
+    let params = part.params.iter().chain(disposition);
+    let repeated = params.filter(|(key, _)| key == "name" || key == "filename");
+    let all = repeated.map(|(_, name)| name.clone()).chain(part.param("name"));
+    let kinds = all.chain(part.file_name()).map(|name| names::kind(&name));
+    kinds.fold(names::of_type(&part.kind, &part.subtype), Kind::max)
+}
+
+/// The values of all fields of a name, in lower case.
+fn values(header: &Header<'_>, name: &str) -> impl Iterator<Item = String> {
+    header.all(name).map(|field| header.text(&field).to_ascii_lowercase())
+}
+
+fn differ(mut values: impl Iterator<Item = String>) -> bool {
+    values.next().is_some_and(|first| values.any(|other| other != first))
+}
+
+/// Whether a client may split a multipart at another boundary than the parser did.
+fn has_two_boundaries(header: &Header<'_>) -> bool {
+    differ(values(header, "Content-Type").filter(|value| value.contains("boundary")))
 }
 
 /// The name of a file within another one.

@@ -123,3 +123,90 @@ fn base64_is_read_as_programs_read_it() {
         assert_eq!(base64(text.as_bytes()), want.as_bytes(), "{text}");
     }
 }
+
+const PROGRAM: &str = "Content-Disposition: attachment; filename=\"setup.exe\"\r\n\r\nx";
+
+fn multipart(boundary: usize, before: &str, last: &str) -> String {
+    let before = before.replace("--\r\n", &format!("--b{boundary}\r\n"));
+    format!(
+        "Content-Type: multipart/mixed; boundary=b{boundary}\r\n\r\n\
+         {before}--b{boundary}\r\n{last}\r\n--b{boundary}--\r\n"
+    )
+}
+
+#[test]
+fn a_part_that_the_parser_skips_counts_as_not_checked() {
+    let behind = |parts: usize| multipart(0, &"--\r\n\r\n\r\n".repeat(parts), PROGRAM);
+    let below =
+        |levels| (0..levels).fold(PROGRAM.to_owned(), |inner, at| multipart(at, "", &inner));
+    let forwarded = |levels| "Content-Type: message/rfc822\r\n\r\n".repeat(levels) + PROGRAM;
+    let padded = |padding: String| PROGRAM.replace("attachment;", &format!("attachment;{padding}"));
+    let described = format!("--\r\nContent-Description: {}\r\n\r\n\r\n", "x".repeat(60_000));
+    let in_base64 = |fields: &str, content: &str| {
+        let content = encoded(content.as_bytes());
+        format!("Content-Type: {fields}\r\nContent-Transfer-Encoding: base64\r\n\r\n{content}")
+    };
+    let parts = format!("--b\r\n{PROGRAM}\r\n--b--\r\n");
+    let two_boundaries = format!(
+        "Content-Type: multipart/mixed; boundary=a\r\nContent-Type: multipart/mixed; boundary=b\r\n\
+         \r\n{parts}--a\r\n\r\nx\r\n--a--\r\n"
+    );
+    let uuencoded =
+        "Content-Type: application/zip\r\nContent-Transfer-Encoding: x-uuencode\r\n\r\nx";
+    let second = "Content-Type: text/plain\r\nContent-Type: text/plain; name=setup.exe\r\n\r\nx";
+    use Kind::{Program, Unchecked};
+    for (case, message, want) in [
+        ("500 parts", behind(500), Some(Program)),
+        ("2,100 parts", behind(2_100), Some(Unchecked)),
+        ("as many parts as fit", behind(1_998).replace(".exe", ".txt"), None),
+        ("40 levels", below(40), Some(Program)),
+        ("70 levels", below(70), Some(Unchecked)),
+        ("40 messages", forwarded(40), Some(Program)),
+        // The remainder is opened like an attached file, until the depth limit for those is reached.
+        ("70 messages", forwarded(70), Some(Program)),
+        ("500 messages", forwarded(500), Some(Unchecked)),
+        ("many parameters", padded(" a=b;".repeat(70)), Some(Unchecked)),
+        ("a long field", padded("\r\n ".repeat(30_000)), Some(Unchecked)),
+        ("much header text", multipart(1, &described.repeat(18), &below(1)), Some(Unchecked)),
+        ("an encoded message", in_base64("message/rfc822", &below(1)), Some(Program)),
+        ("a large encoded message", in_base64("message/rfc822", &below(70)), Some(Unchecked)),
+        ("an encoded multipart", in_base64("multipart/mixed; boundary=b", &parts), Some(Unchecked)),
+        ("an .eml file", mail("a.zip", &zipped(&[("a.eml", PROGRAM.as_bytes())])), Some(Program)),
+        ("a harmless .eml file", mail("a.eml", mail("a.txt", b"x").as_bytes()), None),
+        ("two boundaries", two_boundaries, Some(Unchecked)),
+        ("uuencode", uuencoded.to_owned(), Some(Unchecked)),
+        ("a second field", second.to_owned(), Some(Program)),
+        ("a second parameter", padded(" filename=a.txt;".to_owned()), Some(Program)),
+    ] {
+        let worst = look(message.as_bytes()).into_iter().map(|file| file.kind).max();
+        assert_eq!(worst, want, "{case}");
+    }
+}
+
+#[test]
+fn outlook_messages_and_long_names_in_tar_are_checked() {
+    let mut message = cfb::CompoundFile::create(Cursor::new(Vec::new())).unwrap();
+    let storage = "/__attach_version1.0_#00000000";
+    message.create_storage(storage).unwrap();
+    let name: Vec<u8> = "run.bat".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for (property, content) in [("37010102", &b"x"[..]), ("3707001F", &name)] {
+        let path = format!("{storage}/__substg1.0_{property}");
+        message.create_stream(path).unwrap().write_all(content).unwrap();
+    }
+    let message = message.into_inner().into_inner();
+    assert_eq!(found("a.msg", &message), [("a.msg: run.bat".to_owned(), Kind::Program)]);
+
+    let entry = |kind: u8, content: &[u8]| {
+        let mut blocks = vec![0; 1024];
+        blocks[0] = b'a';
+        blocks[124..135].copy_from_slice(format!("{:011o}", content.len()).as_bytes());
+        blocks[156] = kind;
+        blocks[257..262].copy_from_slice(b"ustar");
+        blocks[512..512 + content.len()].copy_from_slice(content);
+        blocks
+    };
+    for long_name in [entry(b'L', b"run.bat\0"), entry(b'x', b"16 path=run.bat\n")] {
+        let archive = [long_name, entry(b'0', b"x")].concat();
+        assert_eq!(found("a.tar", &archive), [("a.tar: run.bat".to_owned(), Kind::Program)]);
+    }
+}

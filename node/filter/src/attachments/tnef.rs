@@ -13,10 +13,11 @@ const HEADER: usize = 6;
 pub(super) fn open(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Kind {
     let (mut rest, mut title, mut data) =
         (bytes.get(HEADER..).unwrap_or_default(), String::new(), None);
-    let end = |look: &mut Look, title: &str, data: Option<&[u8]>| {
-        if let Some(data) = data {
-            look.file(&within(name, title), data, Kind::Other, depth + 1);
-        }
+    let end = |look: &mut Look, title: &str, data: Option<&[u8]>| match data {
+        Some(data) => look.file(&within(name, title), data, Kind::Other, depth + 1),
+        None if title.is_empty() => {}
+        // The content is in MAPI properties, which are not parsed.
+        None => look.file(&within(name, title), &[], Kind::Unchecked, depth + 1),
     };
     while !rest.is_empty() {
         let Some((id, value, behind)) = attribute(rest) else {

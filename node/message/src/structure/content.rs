@@ -36,16 +36,19 @@ pub(super) struct Values<'a> {
     header: &'a [u8],
     charset: Charset<'a>,
     room: &'a mut Room,
+    /// No limit has cut short the type, the disposition or the transfer encoding.
+    is_complete: bool,
 }
 
 impl<'a> Values<'a> {
     /// `outer` is the header of the whole message: it names a charset where this one does not.
     pub(super) fn new(header: &'a [u8], outer: &'a [u8], room: &'a mut Room) -> Self {
-        Self { header, charset: Charset::within(header, outer), room }
+        Self { header, charset: Charset::within(header, outer), room, is_complete: true }
     }
 
-    /// Fills in what the Content fields say.
-    pub(super) fn describe(mut self, part: &mut Part) {
+    /// Fills in what the Content fields say. Returns false if a limit cut short the type, the
+    /// disposition or the transfer encoding.
+    pub(super) fn describe(mut self, part: &mut Part) -> bool {
         let mut is_typed = false;
         for field in Fields::of(self.header).filter(is_content) {
             if field.is("Content-Type") {
@@ -59,6 +62,7 @@ impl<'a> Values<'a> {
             let is_file = part.file_name().is_some();
             (part.kind, part.subtype) = media::guess(is_file);
         }
+        self.is_complete
     }
 
     /// Where there are two, the first counts, unless only the second one says how to find the parts.
@@ -82,7 +86,10 @@ impl<'a> Values<'a> {
                     if kind.is_empty() && !params.is_empty() { "attachment".into() } else { kind };
                 part.disposition = (!kind.is_empty()).then_some((kind, params));
             }
-            "content-transfer-encoding" => part.encoding = media::encoding(&self.value(field)),
+            "content-transfer-encoding" => {
+                self.is_complete &= field.value.len() <= MAX_VALUE;
+                part.encoding = media::encoding(&self.value(field));
+            }
             "content-id" => part.id = self.text(field),
             "content-description" => part.description = self.text(field),
             "content-md5" => part.md5 = self.text(field),
@@ -98,8 +105,10 @@ impl<'a> Values<'a> {
 
     fn params(&mut self, field: &Field<'_>) -> (String, params::Params) {
         let value = self.value(field).into_owned();
-        let (first, params) = params::parse(&value);
-        if self.room.afford(value.len()) { (first, params) } else { (first, Vec::new()) }
+        let ((first, params), has_all) = params::parse_checked(&value);
+        let fits = self.room.afford(value.len());
+        self.is_complete &= has_all && fits && field.value.len() <= MAX_VALUE;
+        if fits { (first, params) } else { (first, Vec::new()) }
     }
 
     /// ENVELOPE.

@@ -7,8 +7,8 @@ use crate::{
     fields::{HeaderLines, Line, behind_known, line_end},
 };
 
-/// Parses a whole message.
-pub(super) fn structure(bytes: &[u8]) -> Structure {
+/// Parses a whole message, and returns whether the result describes every part.
+pub(super) fn structure(bytes: &[u8]) -> (Structure, bool) {
     let mut walker = Walker {
         bytes,
         at: 0,
@@ -17,8 +17,10 @@ pub(super) fn structure(bytes: &[u8]) -> Structure {
         room: Room::default(),
         outer: &[],
         boundaries: Vec::new(),
+        is_complete: true,
     };
-    walker.message(1).0
+    let (structure, _) = walker.message(1);
+    (structure, walker.is_complete)
 }
 
 struct Walker<'a> {
@@ -34,6 +36,8 @@ struct Walker<'a> {
     outer: &'a [u8],
     /// Of the multiparts around, the outermost first.
     boundaries: Vec<Vec<u8>>,
+    /// No part, and nothing that identifies a part, has been skipped so far.
+    is_complete: bool,
 }
 
 /// How a part ends.
@@ -75,6 +79,7 @@ impl Walker<'_> {
         let mut part = self.describe(&header, in_digest);
         let boundary = part.param("boundary").map(String::into_bytes);
         let may_nest = depth < Structure::MAX_DEPTH && header.end.is_none();
+        let is_multipart = part.kind == "multipart" && boundary.is_some();
         let mut end = match (part.kind.as_str(), part.subtype.as_str(), boundary) {
             ("multipart", _, Some(boundary)) if may_nest && !boundary.is_empty() => {
                 let digest = part.subtype == "digest";
@@ -88,6 +93,11 @@ impl Walker<'_> {
             _ => header.end.unwrap_or_else(|| self.skip()),
         };
         if part.message.is_none() && part.children.is_empty() {
+            let is_too_deep =
+                depth >= Structure::MAX_DEPTH && (is_multipart || part.kind == "message");
+            // RFC 2045 §6.4 forbids encoding a multipart, but a client may decode it and find parts.
+            let is_encoded = is_multipart && !is_identity(&part.encoding) && end.at > header.body;
+            self.is_complete &= !is_too_deep && !is_encoded;
             make_opaque(&mut part);
         }
         // an empty body: the line end before the delimiter is that of the blank line
@@ -116,6 +126,7 @@ impl Walker<'_> {
                 part.children.push(child);
                 end = child_end;
             } else {
+                self.is_complete = false;
                 end = self.skip();
                 if let Some(last) = part.children.last_mut() {
                     last.end = offset(end.at);
@@ -222,7 +233,7 @@ impl Walker<'_> {
         if self.parts == 1 {
             self.outer = bytes;
         }
-        Values::new(bytes, self.outer, &mut self.room).describe(&mut part);
+        self.is_complete &= Values::new(bytes, self.outer, &mut self.room).describe(&mut part);
         part
     }
 }

@@ -115,6 +115,17 @@ async fn attachments_are_treated_by_what_they_are() {
         assert!(reply.starts_with(code), "{name}: {reply}");
         assert_eq!(counts(&site).await, found, "{name}");
     }
+    let empty_parts = format!("{}hello", "\r\n--b\r\n\r\n".repeat(2_100));
+    let hidden = with_file("setup.exe").replace("hello", &empty_parts);
+    assert!(send(&site, TO, &mail(&hidden)).await.starts_with("250"));
+    assert_eq!(counts(&site).await, (1, 2), "a message that was not checked goes into Junk");
+    for single_part in [
+        "Content-Type: text/plain; name=setup.exe\r\n\r\nx\r\n".to_owned(),
+        format!("Content-Type: text/plain\r\n{}", with_file("setup.exe")),
+    ] {
+        let reply = send(&site, TO, &mail(&single_part)).await;
+        assert!(reply.starts_with("550"), "{single_part}: {reply}");
+    }
     let own = format!("From: ben@example.test\r\n{}", with_file("setup.exe"));
     let reply = site.signed_on("ben").await.mail("ben@example.test", TO, &own).await;
     assert!(reply.starts_with("550") && reply.contains("setup.exe"), "{reply}");

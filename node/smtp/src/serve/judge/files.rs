@@ -43,10 +43,10 @@ fn has_parts(message: &[u8]) -> bool {
     let header = Header::of(message);
     let plain = |field| {
         let kind = header.text(&field).trim_start().to_ascii_lowercase();
-        kind.starts_with("text/plain") || kind.starts_with("text/html")
+        (kind.starts_with("text/plain") || kind.starts_with("text/html")) && !kind.contains("name")
     };
     let named = header.all("Content-Disposition").next().is_some();
-    named || !header.all("Content-Type").next().is_none_or(plain)
+    named || !header.all("Content-Type").all(plain)
 }
 
 /// Never beside other connections: a few bytes can unpack to many.
@@ -115,7 +115,10 @@ impl Context {
             (Kind::Page, key::FILES_PAGES),
         ];
         let text = self.directory.text(key::FILES_EXEMPT);
-        let entries = text.split(',').map(|entry| entry.trim().to_lowercase());
+        let entries = text.split(',').map(str::trim).map(|entry| {
+            let domain = entry.strip_prefix("*@").or_else(|| entry.strip_prefix('@'));
+            domain.unwrap_or(entry).to_lowercase()
+        });
         let exempt: Vec<String> = entries.filter(|entry| !entry.is_empty()).collect();
         let mut targets = transaction.recipients.iter().flat_map(|to| &to.targets);
         let may = |entry: &String, target| entry.contains('@') && self.reaches(target, entry);
