@@ -37,7 +37,7 @@ pub struct Known {
     pub is_known: bool,
     /// The name shown is that of a colleague, whose address it is not.
     pub is_named_like_colleague: bool,
-    /// `From` is an address in a domain of ours.
+    /// A `From` field has an address in one of our domains.
     pub is_ours: bool,
     /// How many lists of addresses have the client.
     pub listed: usize,
@@ -199,7 +199,11 @@ impl Facts<'_> {
     /// A name server that does not answer makes nobody a forger.
     fn is_forged(&self) -> bool {
         let unknown = self.sender.dmarc.outcome == Outcome::TempError;
-        self.known.is_ours && self.sender.proven().is_none() && !unknown
+        // DMARC authenticates one domain, so it says nothing about authors in several.
+        let first = self.author_host().unwrap_or_default();
+        let mut hosts = self.from.iter().filter_map(|one| one.host.as_deref());
+        let has_several = hosts.any(|host| !host.eq_ignore_ascii_case(first));
+        self.known.is_ours && (has_several || self.sender.proven().is_none() && !unknown)
     }
 
     fn unproven(&self, policy: Policy) -> bool {

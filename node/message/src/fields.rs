@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use crate::charset::Charset;
+use crate::{MailAddress, addresses, charset::Charset};
 
 /// One field with its folded lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,6 +82,11 @@ impl<'a> Header<'a> {
     /// Fields of this name.
     pub fn all<'n>(&self, name: &'n str) -> impl Iterator<Item = Field<'a>> + use<'a, 'n> {
         self.fields().filter(move |field| field.is(name))
+    }
+
+    /// The addresses in all fields of this name, in order.
+    pub fn addresses(&self, name: &str) -> impl Iterator<Item = MailAddress> {
+        self.all(name).flat_map(|field| addresses(&self.text(&field), usize::MAX))
     }
 
     /// A value on one line, with raw bytes of old charsets as text. Encoded words are left as they are.

@@ -149,6 +149,17 @@ impl Plan {
     }
 }
 
+/// Inserts the empty line after the header if it is missing. Otherwise adding or removing a field
+/// could turn lines that the filter took for body text into header fields that it never checked,
+/// including those by which this server marks mail of its own users.
+fn terminate_header(message: &mut Vec<u8>) {
+    let header = Header::of(message);
+    let end = header.bytes().len();
+    if !header.has_end() && end < message.len() {
+        message.splice(end..end, *b"\r\n");
+    }
+}
+
 impl Context {
     /// Accepts the message, or says why not; and its id in the log. [`Reply::Accepted`] only after a majority has it on disk.
     pub(super) async fn accept(
@@ -177,9 +188,11 @@ impl Context {
         let counted = user
             .filter(|_| !outside.is_empty())
             .map(|user| (user.account, mark(&outside, &transaction.message)));
+        terminate_header(&mut transaction.message);
         let forged = results::without_forged(&transaction.message, |host| self.is_ours(host));
         if let Some(forged) = forged {
             transaction.message = forged;
+            terminate_header(&mut transaction.message);
         }
         let (verdict, allowed) = match allowed {
             Ok(()) => match self.judge(peer, (user, &id), &mut transaction).await {

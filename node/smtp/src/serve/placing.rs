@@ -11,9 +11,12 @@ use posthouse_filter::{
     rules::{Listed, Who, senders_in_use},
     verdict::is_junk,
 };
-use posthouse_message::{Header, addresses};
+use posthouse_message::Header;
 use posthouse_store::{FolderUse, MailboxId};
 use uuid::Uuid;
+
+/// Maximum number of From addresses that are compared with allow and block lists.
+pub(super) const MAX_AUTHORS: usize = 10;
 
 /// Who has written a message, as this server has noted it in there.
 struct Author {
@@ -42,9 +45,9 @@ impl<'a> Placing<'a> {
         self.author.get_or_init(|| {
             let header = Header::of(self.message);
             let first = |name: &str| header.all(name).next().map(|field| header.text(&field));
-            let from = addresses(&first("From").unwrap_or_default(), 10);
-            let written =
-                from.into_iter().filter_map(|one| Some(format!("{}@{}", one.mailbox?, one.host?)));
+            let from = header.addresses("From");
+            let written = from.filter_map(|one| Some(format!("{}@{}", one.mailbox?, one.host?)));
+            let written = written.take(MAX_AUTHORS);
             let path = first("Return-Path").unwrap_or_default();
             let path = path.trim().trim_matches(['<', '>']).to_owned();
             Author {

@@ -47,6 +47,8 @@ async fn who_a_message_is_from_decides_where_it_goes() {
         ("Shop <a@shop.test>", 250, 1, 1),
         ("Ben <ben@example.test>", 250, 1, 2),
         ("Nobody <a@nothing.test>", 250, 2, 2),
+        ("a@good.test\r\nFrom: ben@example.test", 250, 2, 3),
+        (&format!("{}ben@example.test", "a@good.test, ".repeat(12)), 250, 2, 4),
     ] {
         let mut client = site.transfer().await;
         let reply = client.mail("a@good.test", to, &mail(from, "")).await;

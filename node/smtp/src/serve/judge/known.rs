@@ -26,7 +26,8 @@ pub(super) fn is_below(address: &str, domain: &str) -> bool {
 impl Context {
     pub(super) fn known(&self, from: &[MailAddress]) -> Known {
         let is_ours = |one: &MailAddress| {
-            one.host.as_deref().is_some_and(|host| self.directory.domain_named(host).is_some())
+            let host = one.host.as_deref().map(|host| host.trim_end_matches('.'));
+            host.is_some_and(|host| self.directory.domain_named(host).is_some())
         };
         let first = from.first();
         let address = first.and_then(written).unwrap_or_default();

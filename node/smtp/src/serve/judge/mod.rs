@@ -20,14 +20,16 @@ use posthouse_filter::{
     scan::{Letter, Place, Scanned, Scanners},
     verdict::{Action, By, Limits, Obey, Verdict},
 };
-use posthouse_message::{Header, addresses};
+use posthouse_message::{Header, MailAddress};
 use tokio::{
     runtime::Handle,
     time::{Instant, timeout},
 };
 use uuid::Uuid;
 
-use super::{Context, connection::Peer, networks::is_own, recipient::is_for_reports};
+use super::{
+    Context, connection::Peer, networks::is_own, placing::MAX_AUTHORS, recipient::is_for_reports,
+};
 use crate::{
     codec::{Refused, Reply},
     session::{Transaction, User},
@@ -167,10 +169,10 @@ impl Context {
         let (client, helo) = origin.unwrap_or_else(|| (peer.address, peer.helo.clone()));
         let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
         let header = Header::of(message);
-        let from = header.all("From").next().map(|field| header.text(&field)).unwrap_or_default();
-        let from = addresses(&from, 10);
+        let from: Vec<MailAddress> = header.addresses("From").collect();
         let known = self.known(&from);
-        let authors = from.iter().filter_map(known::written).chain([sender.clone()]);
+        let authors = from.iter().filter_map(known::written).take(MAX_AUTHORS);
+        let authors = authors.chain([sender.clone()]);
         let authors: Vec<String> = authors.filter(|address| !address.is_empty()).collect();
         let list = |name| hosts(&self.directory.text(name)).unwrap_or_default();
         let mut domains = Vec::new();
