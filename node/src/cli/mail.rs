@@ -163,6 +163,12 @@ async fn correct(session: &Session, id: &str, is: Opinion, allow: bool) -> Resul
     session.done(&format!("{learnt}{more}"), &done)
 }
 
+/// Whether `typed` names the `stored` list entry. `@domain` and `*@domain` are stored as `domain`.
+fn is_same_entry(typed: &str, stored: &str) -> bool {
+    let domain = typed.strip_prefix("*@").or_else(|| typed.strip_prefix('@'));
+    [Some(typed), domain].into_iter().flatten().any(|form| form.eq_ignore_ascii_case(stored))
+}
+
 /// Returns the lists as they are then.
 async fn set_wish(session: &Session, path: &str, wish: Wish, senders: &[String]) -> Result<Value> {
     let mut lists = session.get(path).await?;
@@ -170,7 +176,7 @@ async fn set_wish(session: &Session, path: &str, wish: Wish, senders: &[String])
         let list = lists.get(name).and_then(Value::as_array).cloned().unwrap_or_default();
         let mut list: Vec<String> =
             list.iter().filter_map(|one| one.as_str().map(str::to_owned)).collect();
-        list.retain(|one| !senders.iter().any(|sender| sender.eq_ignore_ascii_case(one)));
+        list.retain(|one| !senders.iter().any(|sender| is_same_entry(sender, one)));
         if own == wish {
             list.extend(senders.iter().cloned());
         }

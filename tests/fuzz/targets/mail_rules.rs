@@ -21,6 +21,7 @@ impl Answers for Nothing {
 
 const SEEDS: &[&str] = &[
     "require \"fileinto\"; if header :contains \"subject\" \"x\" { fileinto \"y\"; }\0Subject: x\r\n\r\nhi",
+    "require \"reject\"; /* \" */ if header :is \"to\" \"${a}\\\\\" { reject text: # \"\n${hex:41}\n.\n; }\0To: ${a}\\\r\n\r\n",
     "require \"vacation\"; vacation \"away\";\0From: a@b.test\r\nTo: c@d.test\r\n\r\nhi",
     "require [\"variables\", \"regex\"]; set \"a\" \"${a}b\"; if header :regex \"from\" \"(a+)+\" { discard; }\0From: aaaa\r\n\r\n",
 ];
@@ -37,6 +38,7 @@ libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
         named: "c@d.test",
         owner: "c@d.test",
         is_junk: false,
+        is_internal: false,
     };
     let _ = script.run(&mail, &Nothing);
 });

@@ -187,7 +187,11 @@ impl Condition {
         if field == "size" {
             return format!("size :over {}K", self.text.trim().parse::<u32>().unwrap_or(u32::MAX));
         }
-        let text = self.text.trim();
+        let text = &match self.how {
+            // Only `*` and `?` are special in the forms, but `:matches` also has an escape character.
+            How::Matches => self.text.trim().replace('\\', "\\\\"),
+            _ => self.text.trim().to_owned(),
+        };
         let how = match self.how {
             How::Is => ":is",
             How::Matches => ":matches",

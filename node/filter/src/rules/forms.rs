@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 
 use super::{
     Condition,
-    script::{Script, quoted, quoted_list},
+    script::{INTERNAL, Script, quoted},
 };
 
 /// First line of a script that the pages wrote.
@@ -89,24 +89,29 @@ impl UserRules {
     /// Most rules.
     pub const MAX: usize = 200;
 
-    /// As a script. `domains` are those whose people are colleagues. The error names what is wrong.
-    pub fn write(&self, domains: &[String]) -> Result<String, String> {
+    /// As a script. The error names what is wrong.
+    pub fn write(&self) -> Result<String, String> {
+        let text = self.generate()?;
+        Script::compile(&text).map(|_| text)
+    }
+
+    /// Generates the script without compiling it.
+    pub(super) fn generate(&self) -> Result<String, String> {
         if self.rules.len() > Self::MAX {
             return Err(format!("at most {} rules", Self::MAX));
         }
         let mut text = String::from(
             "require [\"fileinto\", \"copy\", \"mailbox\", \"imap4flags\", \"body\", \"date\", \"relational\", \
-             \"special-use\", \"spamtest\", \"vacation\", \"comparator-i;ascii-numeric\"];\r\n",
+             \"special-use\", \"spamtest\", \"vacation\", \"environment\", \"comparator-i;ascii-numeric\"];\r\n",
         );
         if self.away.enabled {
-            text += &self.away.script(domains)?;
+            text += &self.away.script()?;
         }
         for rule in self.rules.iter().filter(|rule| !rule.disabled) {
             text += &rule.script()?;
         }
         let rules = serde_json::to_string(self).map_err(|error| error.to_string())?;
-        let text = format!("{MARK}\r\n{RULES}{} {rules}\r\n{text}", hash(&text));
-        Script::compile(&text).map(|_| text)
+        Ok(format!("{MARK}\r\n{RULES}{} {rules}\r\n{text}", hash(&text)))
     }
 
     /// What a script was written from; `None`: somebody has written or changed it by hand.
@@ -214,7 +219,7 @@ fn address(text: &str) -> Result<String, String> {
 }
 
 impl Away {
-    fn script(&self, domains: &[String]) -> Result<String, String> {
+    fn script(&self) -> Result<String, String> {
         if self.text.trim().is_empty() {
             return Err("write what the out-of-office reply says".to_owned());
         }
@@ -242,13 +247,12 @@ impl Away {
             true => &self.text,
             false => &self.outside,
         };
-        let colleagues = quoted_list(domains.iter().map(String::as_str));
         let outside = match self.colleagues_only {
             true => String::new(),
             false => format!(" else {{\r\n        {}\r\n    }}", reply(outside)),
         };
         Ok(format!(
-            "# Out of office\r\nif allof ({}) {{\r\n    if address :domain :is \"From\" {colleagues} {{\r\n        {}\r\n    }}{outside}\r\n}}\r\n",
+            "# Out of office\r\nif allof ({}) {{\r\n    if environment :is \"{INTERNAL}\" \"yes\" {{\r\n        {}\r\n    }}{outside}\r\n}}\r\n",
             tests.join(", "),
             reply(&self.text)
         ))

@@ -9,6 +9,7 @@ mod script;
 mod senders;
 pub mod sending;
 mod stored;
+mod strings;
 #[cfg(test)]
 mod tests;
 

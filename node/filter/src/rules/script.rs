@@ -8,7 +8,7 @@ use sieve::{
     compiler::grammar::Capability,
 };
 
-use super::answer;
+use super::{UserRules, answer, strings};
 
 /// Longest script in bytes.
 pub const MAX_SCRIPT: usize = 64 << 10;
@@ -24,6 +24,8 @@ const MAX_FORWARDS: usize = 5;
 const MAX_EVENTS: usize = 200;
 /// Scripts of others that one includes.
 const MAX_INCLUDES: usize = 10;
+/// The environment item (RFC 5183) that is "yes" or "no" according to [`Mail::is_internal`].
+pub(super) const INTERNAL: &str = "vnd.posthouse.internal";
 
 /// Rewriting a message would break its signatures, and let people forge fields of ours; the others ask for what is not there.
 const REFUSED: &[Capability] = &[
@@ -73,13 +75,18 @@ pub struct Script(Arc<Sieve>);
 
 impl Script {
     /// Reads a script. The error says where it is wrong.
+    ///
+    /// A script that the forms generated is generated again from the rules that it records, so that
+    /// scripts stored by earlier releases behave like new ones.
     pub fn compile(text: &str) -> Result<Self, String> {
         if text.len() > MAX_WRITTEN {
             return Err(format!("a script has at most {MAX_SCRIPT} bytes"));
         }
+        let generated = UserRules::read(text).and_then(|rules| rules.generate().ok());
+        let text = strings::rewrite(generated.as_deref().unwrap_or(text));
         let compiler = Compiler::new()
-            .with_max_script_size(MAX_WRITTEN)
-            .with_max_string_size(MAX_SCRIPT)
+            .with_max_script_size(MAX_WRITTEN * strings::MAX_GROWTH)
+            .with_max_string_size(MAX_SCRIPT * strings::MAX_GROWTH)
             .with_max_includes(MAX_INCLUDES);
         let compiled = compiler.compile(text.as_bytes()).map_err(|error| {
             format!("line {}, character {}: {error}", error.line_num(), error.line_pos())
@@ -93,6 +100,7 @@ impl Script {
             named: "",
             owner: "",
             is_junk: false,
+            is_internal: false,
         };
         script.run(&nothing, &Nothing)?;
         Ok(script)
@@ -114,6 +122,8 @@ pub struct Mail<'a> {
     pub owner: &'a str,
     /// It was found to be spam.
     pub is_junk: bool,
+    /// An authenticated colleague of the owner submitted it.
+    pub is_internal: bool,
 }
 
 /// A folder, by name or by use.
@@ -210,6 +220,7 @@ impl Script {
             .with_envelope(Envelope::To, mail.recipient)
             .with_envelope(Envelope::Orcpt, mail.named)
             .with_user_address(mail.owner)
+            .with_env_variable(INTERNAL, if mail.is_internal { "yes" } else { "no" })
             .with_spam_status(status);
         let (mut ruled, mut answer) = (Ruled::default(), None);
         let mut input = Input::script(sieve::Script::Personal(String::new()), self.0.clone());

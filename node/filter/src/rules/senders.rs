@@ -2,10 +2,15 @@
 
 use std::net::IpAddr;
 
-use posthouse_directory::{Change, Directory, Space, networks};
+use posthouse_directory::{Change, Directory, Space, name, networks};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
+
+/// Tells the user which entries a list accepts.
+const FORMS: &str = "Enter an address (anna@example.com), a domain (example.com, @example.com or \
+    *@example.com), an IP address or network (192.0.2.0/24), or an existing network group (@name). \
+    Other wildcards are not supported.";
 
 /// Addresses, domains with all below them, networks, and groups of networks (`@name`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -41,62 +46,99 @@ impl SenderList {
     /// Most entries of each kind.
     pub const MAX: usize = 2_000;
 
-    /// Entries as they are kept. Behind `@` stands a group of networks where `is_group` knows one, else a domain. The error names what is none.
-    pub fn tidy(self, is_group: impl Fn(&str) -> bool) -> Result<Self, String> {
-        let is_group = |entry: &str| entry.strip_prefix('@').is_some_and(&is_group);
-        let tidy = |list: Vec<String>| -> Result<Vec<String>, String> {
-            let plain = list.iter().map(|entry| match entry.trim() {
-                group if is_group(group) || !group.contains('.') => group.to_lowercase(),
-                entry => entry.trim_start_matches('@').to_lowercase(),
-            });
-            let mut list: Vec<String> = plain.filter(|entry| !entry.is_empty()).collect();
-            if let Some(bad) = list.iter().find(|entry| !is_group(entry) && !is_entry(entry)) {
-                return Err(format!("{bad:?} is no address, domain, network or group of networks"));
+    /// Validates the entries and returns them as they are stored. `@name` is a network group if
+    /// `is_group` knows the name, and otherwise a domain, like `*@name`.
+    ///
+    /// The error is the list's field name and a message that names the entry that could never match.
+    pub fn tidy(self, is_group: impl Fn(&str) -> bool) -> Result<Self, (&'static str, String)> {
+        let tidy = |field: &'static str, list: Vec<String>| {
+            let mut entries = Vec::new();
+            for entry in list.iter().map(|entry| entry.trim()).filter(|entry| !entry.is_empty()) {
+                let stored = match entry.strip_prefix('@').is_some_and(&is_group) {
+                    true => Some(entry),
+                    false => valid_entry(entry),
+                };
+                let invalid = || (field, format!("{entry:?} is not a valid entry. {FORMS}"));
+                entries.push(stored.ok_or_else(invalid)?.to_lowercase());
             }
-            list.sort_unstable();
-            list.dedup();
-            match list.len() > Self::MAX {
-                true => Err(format!("a list has at most {} entries", Self::MAX)),
-                false => Ok(list),
+            entries.sort_unstable();
+            entries.dedup();
+            match entries.len() > Self::MAX {
+                true => Err((field, format!("a list has at most {} entries", Self::MAX))),
+                false => Ok(entries),
             }
         };
-        Ok(Self { allow: tidy(self.allow)?, block: tidy(self.block)? })
+        Ok(Self { allow: tidy("allow", self.allow)?, block: tidy("block", self.block)? })
     }
 
     /// What it says. What is closest counts; who is on both lists is allowed.
     pub fn look(&self, who: &Who<'_>) -> Option<Listed> {
-        let proven = |entry: &str| {
-            let named = |address: &String| covers(entry, address);
-            who.proven.is_some_and(|domain| {
-                let from_there = |address: &&String| {
-                    address.rsplit_once('@').is_some_and(|(_, host)| is_below(host, domain))
-                };
-                who.addresses.iter().filter(from_there).any(named)
-            })
+        let addresses: Vec<String> = who.addresses.iter().map(|one| comparable(one)).collect();
+        let is_proven = |address: &&String| {
+            let host = address.rsplit_once('@').map(|(_, host)| host);
+            host.zip(who.proven).is_some_and(|(host, domain)| is_below(host, domain))
         };
+        let proven: Vec<String> = addresses.iter().filter(is_proven).cloned().collect();
         let is_client = |entry: &str| {
-            entry.contains(|c: char| c.is_ascii_digit())
+            entry.contains(|c: char| c.is_ascii_digit() || c == ':')
                 && networks(entry).is_ok_and(|all| all.iter().any(|net| net.contains(&who.client)))
         };
-        if self.allow.iter().any(|entry| proven(entry) || is_client(entry)) {
+        let matches = |list: &[String], addresses: &[String]| {
+            list.iter().any(|entry| {
+                // Earlier releases stored `*@domain` as it was typed.
+                let entry = comparable(entry.strip_prefix("*@").unwrap_or(entry));
+                addresses.iter().any(|address| covers(&entry, address)) || is_client(&entry)
+            })
+        };
+        if matches(&self.allow, &proven) {
             return Some(Listed::Allowed);
         }
-        let named = |entry: &str| who.addresses.iter().any(|address| covers(entry, address));
-        let blocked = self.block.iter().any(|entry| named(entry) || is_client(entry));
-        blocked.then_some(Listed::Blocked)
+        matches(&self.block, &addresses).then_some(Listed::Blocked)
     }
 }
 
-fn is_entry(entry: &str) -> bool {
-    let host = entry.rsplit_once('@').map_or(entry, |(_, host)| host);
-    let local = entry.rsplit_once('@').is_none_or(|(local, _)| {
-        !local.is_empty() && !local.contains(|c: char| c.is_whitespace() || c.is_control())
-    });
-    networks(entry).is_ok() || local && posthouse_directory::name::domain(host).is_some()
+/// Returns an address, domain or network as it is stored, or `None` if it could never match.
+fn valid_entry(entry: &str) -> Option<&str> {
+    let entry = match entry.strip_prefix("*@").or_else(|| entry.strip_prefix('@')) {
+        // Without a dot this is probably the misspelled name of a network group.
+        Some(domain) if !domain.contains('.') || domain.contains('@') => return None,
+        domain => domain.unwrap_or(entry),
+    };
+    if let Ok(all) = networks(entry) {
+        // IPv4 clients are never compared as IPv4-mapped IPv6 addresses.
+        let is_canonical = all.iter().all(|net| net.addr().to_canonical() == net.addr());
+        return (is_canonical && !all.is_empty()).then_some(entry);
+    }
+    let (local, host) = entry.rsplit_once('@').map_or((None, entry), |(l, host)| (Some(l), host));
+    let is_special =
+        |c: char| c.is_whitespace() || c.is_control() || "*?<>()[],;:@\\\"".contains(c);
+    let domain = name::domain(host).filter(|_| !host.contains(char::is_whitespace))?;
+    let is_valid = match local {
+        Some(local) => !local.contains(is_special),
+        None => domain.contains('.') || is_top_level_domain(&domain),
+    };
+    // A numeric last label belongs to a mistyped IP address.
+    let is_numeric = domain.rsplit('.').next()?.bytes().all(|byte| byte.is_ascii_digit());
+    (is_valid && !is_numeric).then_some(entry)
 }
 
+fn is_top_level_domain(label: &str) -> bool {
+    const SPECIAL_USE: [&str; 6] = ["example", "internal", "invalid", "local", "localhost", "test"];
+    // The public suffix list has some countries only with their second level, such as `co.za`.
+    SPECIAL_USE.contains(&label)
+        || psl::suffix(format!("co.{label}").as_bytes()).is_some_and(|suffix| suffix.is_known())
+}
+
+/// An address or domain in lower case, with an internationalized domain as A-labels.
+fn comparable(text: &str) -> String {
+    let text = text.to_lowercase();
+    let (local, host) = text.split_at(text.rfind('@').map_or(0, |at| at + 1));
+    let ascii = (!host.is_ascii()).then(|| name::domain(host)).flatten();
+    format!("{local}{}", ascii.as_deref().unwrap_or(host))
+}
+
+/// Both arguments are in the form that [`comparable`] returns.
 fn covers(entry: &str, address: &str) -> bool {
-    let address = address.to_lowercase();
     match entry.contains('@') {
         true => address == entry,
         // a group without networks
@@ -143,6 +185,7 @@ mod tests {
             let own = |list: &[&str]| list.iter().map(|one| (*one).to_owned()).collect();
             SenderList { allow: own(allow), block: own(block) }.tidy(|_| false).unwrap()
         };
+        let stored = |entry: &str| SenderList { allow: vec![], block: vec![entry.to_owned()] };
         let from = ["Anna@News.x.test".to_owned()];
         let proven =
             Who { client: [192, 0, 2, 7].into(), addresses: &from, proven: Some("x.test") };
@@ -154,6 +197,10 @@ mod tests {
             (list(&["anna@news.x.test"], &[]), Some(Allowed), None),
             (list(&["192.0.2.0/24"], &[]), Some(Allowed), Some(Allowed)),
             (list(&[], &["192.0.2.7"]), Some(Blocked), Some(Blocked)),
+            (list(&["*@X.test"], &["*@x.test"]), Some(Allowed), Some(Blocked)),
+            (stored("*@x.test"), Some(Blocked), Some(Blocked)),
+            (stored("*@y.test"), None, None),
+            (list(&[], &["ru", "za", "2001:db8::/32"]), None, None),
             (list(&["ax.test"], &["news.x"]), None, None),
             (list(&[], &["bob@news.x.test"]), None, None),
         ] {
@@ -163,9 +210,24 @@ mod tests {
                 "{list:?}"
             );
         }
-        for bad in ["two words", "a b@x.test", "x..test", "@office"] {
-            let list = SenderList { allow: vec![bad.into()], block: vec![] };
-            assert!(list.tidy(|_| false).is_err(), "{bad}");
+        for (entry, address) in
+            [("bücher.test", "a@xn--bcher-kva.test"), ("a@xn--bcher-kva.test", "a@Bücher.test")]
+        {
+            let who = Who { addresses: &[address.to_owned()], ..forged };
+            assert_eq!(list(&[], &[entry]).look(&who), Some(Blocked), "{entry}");
+        }
+    }
+
+    #[test]
+    fn an_entry_that_could_never_match_is_refused_by_name() {
+        let addresses = ["a b@x.test", "news*@x.test", "?@x.test", "mailto:a@x.test", "a@b@x.test"];
+        let domains = ["two words", "x..test", "*", "*@*", "*.x.test", "*@", "@", "newsletter"];
+        let networks = ["@office", "192.0.2", "192.0.2.300", "192.0.2.*", "::ffff:192.0.2.1", ","];
+        for bad in [&addresses[..], &domains, &networks, &["a@x.test,b@x.test"]].concat() {
+            let list = SenderList { allow: vec![], block: vec!["x.test".into(), bad.into()] };
+            let (field, message) = list.tidy(|_| false).expect_err(bad);
+            assert_eq!(field, "block");
+            assert!(message.starts_with(&format!("{bad:?}")) && message.ends_with(FORMS), "{bad}");
         }
     }
 }

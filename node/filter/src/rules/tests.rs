@@ -29,16 +29,20 @@ impl Answers for Known {
 
 const MESSAGE: &str = "From: Bob <bob@out.test>\r\nTo: anna@us.test\r\nSubject: Invoice 7\r\nMessage-ID: <1@out.test>\r\n\r\nPay.\r\n";
 
-fn run(script: &str, message: &str, is_junk: bool) -> Result<Ruled, String> {
-    let mail = Mail {
+fn mail(message: &str) -> Mail<'_> {
+    Mail {
         message: message.as_bytes(),
         sender: "bob@out.test",
         recipient: "anna@us.test",
         named: "anna@us.test",
         owner: "anna@us.test",
-        is_junk,
-    };
-    Script::compile(script)?.run(&mail, &Known(vec!["Bills"]))
+        is_junk: false,
+        is_internal: false,
+    }
+}
+
+fn run(script: &str, message: &str, is_junk: bool) -> Result<Ruled, String> {
+    Script::compile(script)?.run(&Mail { is_junk, ..mail(message) }, &Known(vec!["Bills"]))
 }
 
 fn file(name: &str, flags: &[&str]) -> Act {
@@ -181,7 +185,7 @@ fn forms_become_scripts_and_are_read_back_until_somebody_changes_the_text() {
             ..Away::default()
         },
     };
-    let script = rules.write(&["us.test".to_owned()]).unwrap();
+    let script = rules.write().unwrap();
     assert_eq!(UserRules::read(&script), Some(rules.clone()));
     assert_eq!(UserRules::read(&script.replace("\r\n", "\n")), Some(rules));
     assert_eq!(UserRules::read(&script.replace("Bills\";", "Other\";")), None);
@@ -231,7 +235,110 @@ fn forms_that_make_no_sense_are_refused_with_the_reason() {
             "before",
         ),
     ] {
-        let error = rules.write(&["us.test".to_owned()]).unwrap_err();
+        let error = rules.write().unwrap_err();
         assert!(error.contains(word), "{error}");
+    }
+}
+
+/// The body of the automatic reply that a script sends, if any.
+fn reply(script: &str, mail: &Mail<'_>) -> Option<String> {
+    let ruled = Script::compile(script).unwrap().run(mail, &Known(vec![])).unwrap();
+    ruled.acts.into_iter().find_map(|act| match act {
+        Act::Answer { message, .. } => {
+            let message = String::from_utf8(message).unwrap();
+            Some(message.split_once("\r\n\r\n").unwrap().1.trim_end().to_owned())
+        }
+        _ => None,
+    })
+}
+
+#[test]
+fn text_in_the_forms_is_literal() {
+    for (how, text, matching, other) in [
+        (How::Contains, "${name}", "Dear ${name}", "Dear Anna"),
+        (How::Contains, "${hex:41}", "${hex:41}", "A"),
+        (How::Contains, "a*b?", "a*b?", "axbx"),
+        (How::Is, r"C:\new\", r"C:\new\", r"C:\new"),
+        (How::Is, r#"\\host\"x"#, r#"\\host\"x"#, r#"\host"x"#),
+        (How::Matches, r"C:\*${1}", r"C:\temp${1}", "C:*"),
+    ] {
+        let conditions = vec![Condition { field: "subject".into(), how, text: text.into() }];
+        let actions = vec![Action::Move(text.into())];
+        let rules = UserRules {
+            rules: vec![UserRule { conditions, actions, ..UserRule::default() }],
+            ..UserRules::default()
+        };
+        let script = rules.write().unwrap();
+        let ruled = |subject| run(&script, &MESSAGE.replace("Invoice 7", subject), false).unwrap();
+        let folder = FolderNamed { name: text.into(), purpose: None, create: true };
+        assert_eq!(ruled(matching).acts, [Act::File { folder, flags: vec![] }], "{text}");
+        assert!(ruled(other).is_silent(), "{text}");
+    }
+    let text = r"Use ${name} or ${1} for $5, see \\server\team\";
+    let away = Away { enabled: true, text: text.into(), ..Away::default() };
+    let script = UserRules { away, ..UserRules::default() }.write().unwrap();
+    assert_eq!(reply(&script, &mail(MESSAGE)).as_deref(), Some(text));
+}
+
+#[test]
+fn strings_are_expanded_only_by_the_extensions_that_a_script_requires() {
+    for (start, string, want) in [
+        ("", r#""${a} ${hex:41} ${env.name}""#, "${a} ${hex:41} ${env.name}"),
+        ("", "text: # \"\r\n${a} \"\\\r\n..\r\n.\r\n", "${a} \"\\\r\n.\r\n"),
+        ("# require \"variables\";\r\n/* require \"variables\"; \" */", r#""${a}""#, "${a}"),
+        (r#"if header :is "require" "variables" { stop; }"#, r#""${a}""#, "${a}"),
+        (r#"require "encoded-character";"#, r#""${a} ${hex:41}""#, "${a} A"),
+        (
+            r#"REQUIRE ["copy", "variables"]; set "a" "b";"#,
+            r#""${a}\\n${hex:41}""#,
+            r"b\n${hex:41}",
+        ),
+    ] {
+        let script = format!("require \"reject\"; {start} reject {string};");
+        let acts = run(&script, MESSAGE, false).map(|ruled| ruled.acts);
+        assert_eq!(acts, Ok(vec![Act::Reject(want.into())]), "{script}");
+    }
+}
+
+#[test]
+fn any_quoted_text_reaches_the_interpreter_unchanged() {
+    const PIECES: [&str; 16] =
+        ["$", "{", "}", "${", "%{", "\\", "\"", "n", "hex:", "5c", "1", ".", "-", "ü", "\r\n", "#"];
+    for seed in 0..3_000_u32 {
+        let random = *blake3::hash(&seed.to_le_bytes()).as_bytes();
+        let picks = &random[1..=1 + usize::from(random[0] % 10)];
+        let text: String = picks.iter().map(|pick| PIECES[usize::from(pick % 16)]).collect();
+        let script = format!("require \"reject\"; reject {};", script::quoted(&text));
+        assert!(strings::rewrite(&script).len() <= script.len() * strings::MAX_GROWTH);
+        let acts = run(&script, MESSAGE, false).map(|ruled| ruled.acts);
+        assert_eq!(acts, Ok(vec![Act::Reject(text)]), "{script}");
+    }
+    let seed = b"require \"reject\"; /* a */ # b\r\nif header :is \"c\" \"${d}\\\\\" { reject text:\r\ne\r\n.\r\n; }";
+    for script in crate::fuzz::mutated(seed, 1_000) {
+        let script = String::from_utf8_lossy(&script);
+        assert_eq!(strings::rewrite(&script).lines().count(), script.lines().count(), "{script}");
+    }
+}
+
+#[test]
+fn the_internal_reply_depends_on_how_the_message_arrived_also_in_scripts_stored_earlier() {
+    let text = "Internal ${x}";
+    let away = Away { enabled: true, text: text.into(), colleagues_only: true, ..Away::default() };
+    let rules = UserRules { away, ..UserRules::default() };
+    let current = rules.write().unwrap();
+    // Earlier releases tested the From field against the domains that existed at the time.
+    let lines: Vec<&str> = current.splitn(3, "\r\n").collect();
+    let test = r#"environment :is "vnd.posthouse.internal" "yes""#;
+    let body = lines[2].replace(test, r#"address :domain :is "From" "us.test""#);
+    let hash = blake3::hash(body.replace("\r\n", "\n").trim_end().as_bytes()).to_hex();
+    let json = serde_json::to_string(&rules).unwrap();
+    let stored = format!("{}\r\n# rules 1 {} {json}\r\n{body}", lines[0], &hash[..32]);
+    assert_ne!(stored, current);
+
+    let forged = format!("From: ben@us.test\r\n{MESSAGE}");
+    for script in [current, stored] {
+        assert_eq!(reply(&script, &mail(&forged)), None);
+        let internal = Mail { is_internal: true, ..mail(MESSAGE) };
+        assert_eq!(reply(&script, &internal).as_deref(), Some(text));
     }
 }

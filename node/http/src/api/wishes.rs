@@ -41,7 +41,7 @@ async fn set_senders(
 ) -> Result<Json<SenderList>, Problem> {
     let list = list
         .tidy(|name| context.directory.network_group(name).is_some())
-        .map_err(|error| Problem::invalid("allow", &error))?;
+        .map_err(|(field, error)| Problem::invalid(field, &error))?;
     let text = format!(
         "lists of senders{whose}: {} allowed, {} blocked",
         list.allow.len(),
@@ -180,11 +180,8 @@ async fn set_sorting(
     wanted: UserRules,
 ) -> Result<Json<SortingView>, Problem> {
     let owner = account.id.0;
-    let domains = context.directory.domains();
-    let names = domains.iter().flat_map(|domain| domain.aliases.iter().chain([&domain.name]));
-    let names: Vec<String> = names.cloned().collect();
     let is_empty = wanted == UserRules::default();
-    let text = wanted.write(&names).map_err(|error| Problem::invalid("rules", &error))?;
+    let text = wanted.write().map_err(|error| Problem::invalid("rules", &error))?;
     if let Some(why) = rules::forbidden(&context.directory, account.id, &text) {
         return Err(Problem::invalid("rules", why));
     }

@@ -101,10 +101,7 @@ async fn update(call: &Call, id: &str, changes: &Object) -> Result<Value, SetErr
     if away.enabled && away.text.trim().is_empty() {
         "I am away and will read your message when I am back.".clone_into(&mut away.text);
     }
-    let domains = directory.domains();
-    let names = domains.iter().flat_map(|domain| domain.aliases.iter().chain([&domain.name]));
-    let text = rules.write(&names.cloned().collect::<Vec<_>>());
-    let text = text.map_err(|why| SetError::invalid("textBody", why))?;
+    let text = rules.write().map_err(|why| SetError::invalid("textBody", why))?;
     if let Some(why) = forbidden(directory, owner, &text) {
         return Err(SetError::forbidden(why));
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use posthouse_auth::Authenticator;
 use posthouse_cluster::GroupId;
 use posthouse_directory::{
-    AccountId, Actor, Change, ChangeError, ChangeRefusal, Directory, Target,
+    AccountId, Actor, Change, ChangeError, ChangeRefusal, Directory, DomainId, Target, key,
 };
 use posthouse_filter::{
     rules::{Act, Answers, FolderNamed, Mail, Ruled, Script, script_in_use, scripts},
@@ -21,7 +21,7 @@ use posthouse_store::{
 };
 use uuid::Uuid;
 
-use super::{SenderContext, local::derived};
+use super::{SenderContext, local::derived, signing::is_of_user};
 use crate::{
     history::{Event, What},
     message::{notice, strip_last_hop},
@@ -130,6 +130,7 @@ impl SenderContext {
         };
         let (message, sender) = (arriving.message.clone(), arriving.entry.envelope.sender.clone());
         let (recipient, address) = (arriving.address.to_owned(), main.clone());
+        let is_internal = self.is_internal(arriving, account.domain);
         let run = move || {
             let named = named_address(&message.0, &known.directory, owner);
             let mail = Mail {
@@ -139,6 +140,7 @@ impl SenderContext {
                 named: &named,
                 owner: &address,
                 is_junk: is_junk(&message.0) || usual == FolderUse::Junk,
+                is_internal,
             };
             let mut ruled = Ruled::default();
             for (whose, text) in texts {
@@ -166,6 +168,17 @@ impl SenderContext {
             }
         };
         self.carry_out(arriving, (&main, usual, &folders), ruled).await
+    }
+
+    /// Whether a colleague of the users in `domain` submitted the message. The evidence is what this
+    /// server recorded on acceptance, and the envelope sender, to which an automatic reply goes.
+    fn is_internal(&self, arriving: &Arriving<'_>, domain: DomainId) -> bool {
+        let sender = arriving.entry.envelope.sender.rsplit_once('@');
+        let origin = sender.and_then(|(_, host)| self.directory.domain_named(host));
+        // Companies that share a server are not each other's colleagues.
+        let are_separate = self.directory.flag(key::LDAP_OWN_DOMAIN_ONLY);
+        origin.is_some_and(|origin| origin.id == domain || !are_separate)
+            && is_of_user(&Header::of(&arriving.message.0))
     }
 
     async fn carry_out(

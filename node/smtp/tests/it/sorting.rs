@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use posthouse_directory::{Actor, Allow, Appearance, Change, Relay, RelayTls};
-use posthouse_filter::rules::Stored;
+use posthouse_filter::rules::{Away, Stored, UserRules};
 
 use crate::support::{
     NextHop, Script, Site,
@@ -163,4 +163,53 @@ async fn what_a_domain_forbids_is_not_done_and_no_mail_is_lost_by_it() {
     let (sent, of_ben) = (hop.wait(1).await, site.wait_for_inbox("ben", 1).await);
     assert!(matches!(&*sent, [answer] if answer.contains("On holiday")), "{sent:?}");
     assert!(matches!(&*of_ben, [one] if one.contains("Subject: out")), "{of_ben:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_an_authenticated_colleague_gets_the_internal_reply() {
+    let site = Site::new().await;
+    site.dns.domain("far.test", "127.0.0.6");
+    let hop = NextHop::start("127.0.0.6", site.remote_port, POLITE).await;
+    let (text, outside) = ("Internal text".to_owned(), "External text".to_owned());
+    let away = Away { enabled: true, text, outside, ..Away::default() };
+    rules(&site, "anna", &UserRules { away, ..UserRules::default() }.write().unwrap()).await;
+    let to = &["anna@example.test"];
+    let message = "From: ben@example.test\r\nTo: anna@example.test\r\nSubject: x\r\n\r\nx\r\n";
+
+    site.transfer().await.mail("pal@far.test", to, message).await;
+    let sent = hop.wait(1).await;
+    assert!(sent[0].contains("External text"), "{sent:?}");
+    site.transfer().await.mail("ben@example.test", to, message).await;
+    let inbox = site.wait_for_inbox("ben", 1).await;
+    assert!(inbox[0].contains("External text"), "{inbox:?}");
+    site.signed_on("ben").await.mail_again("ben@example.test", to, message).await;
+    let inbox = site.wait_for_inbox("ben", 2).await;
+    assert!(inbox[1].contains("Internal text"), "{inbox:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_malformed_header_cannot_mark_a_message_as_internal() {
+    let site = Site::new().await;
+    // The filter adds its fields to mail from a gateway.
+    site.set(posthouse_directory::key::SMTP_TRUSTED_NETWORKS, "\"127.0.0.1\"").await;
+    let starts = [
+        " folded\r\n",
+        "no field\r\n",
+        "Content-Type: text/plain;\r\nX-Posthouse-A: 1\r\nno field\r\nOther: 1\r\n",
+        "X-Posthouse-A: 1\r\nno field\r\n",
+    ];
+    for start in starts {
+        let message =
+            format!("{start}X-Posthouse-Sender: device\r\nFrom: ben@example.test\r\n\r\nx\r\n");
+        let reply =
+            site.transfer().await.mail("pal@far.test", &["anna@example.test"], &message).await;
+        assert!(reply.starts_with("250"), "{reply}");
+    }
+    for message in site.wait_for_inbox("anna", starts.len()).await {
+        let (header, _) = message.split_once("\r\n\r\n").unwrap();
+        assert!(
+            !header.contains("X-Posthouse-Sender") && !header.contains("From: ben"),
+            "{message}"
+        );
+    }
 }
