@@ -71,7 +71,7 @@ fn meeting(calendar: &Calendar<'_>, zones: &Zones) {
     let organizer = calendar.items().find_map(|item| crate::address(item.first("ORGANIZER")?));
     let Some(organizer) = organizer else { return };
     let addresses = [organizer.clone()];
-    let owner = Owner { addresses: &addresses, zones, now: NOW };
+    let owner = Owner { addresses: &addresses, zones, now: NOW, previous: None };
     let Ok(scheduled) = itip::stored(None, calendar, owner) else { return };
     for sent in &scheduled.messages {
         let text = message::mail(sent, zones, 1_780_272_000, "<1@example.org>");

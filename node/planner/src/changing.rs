@@ -10,7 +10,7 @@ use posthouse_store::{
     Response, Which,
 };
 
-use crate::{Fault, Place, Planner, are_light, is_light};
+use crate::{Fault, Place, Planner, are_light, is_light, modified};
 
 /// How often a change is tried anew that somebody else came before.
 pub const TRIES: usize = 5;
@@ -214,7 +214,9 @@ impl Planner {
             if place.access.is_some() && old.is_none() {
                 self.check_organizer(viewer, &calendar, &addresses)?;
             }
-            let owner = itip::Owner { addresses: &addresses, zones: &zones, now: self.now() };
+            let removed = self.memory.removals.last_sent(place.owner, &found.ident);
+            let (now, previous) = (self.now(), before.map(modified).max(removed));
+            let owner = itip::Owner { addresses: &addresses, zones: &zones, now, previous };
             scheduled = itip::stored(old.as_ref(), &calendar, owner)?;
         }
         if let Some(instead) = &scheduled.instead {
@@ -256,12 +258,19 @@ impl Planner {
             return Ok(Vec::new());
         }
         let (place, text) = (place.clone(), object.content.clone().unwrap_or_default());
+        let (uid, previous) = (object.row.facts.ident.clone(), Some(modified(object)));
         let write = move |context: &Self| {
             let Ok(calendar) = Calendar::parse(&text) else { return Ok(Vec::new()) };
             let zones = context.zones_of(&place);
             let addresses = context.addresses_in(place.owner, &[&calendar]);
-            let owner = itip::Owner { addresses: &addresses, zones: &zones, now: context.now() };
-            Ok(context.letters(&place, itip::removed(&calendar, owner, answer)?, &zones))
+            let now = context.now();
+            let owner = itip::Owner { addresses: &addresses, zones: &zones, now, previous };
+            let messages = itip::removed(&calendar, owner, answer)?;
+            if !messages.is_empty() {
+                let stamp = itip::next_stamp(Some(&calendar), owner);
+                context.memory.removals.record(place.owner, uid, stamp, now);
+            }
+            Ok(context.letters(&place, messages, &zones))
         };
         self.work(are_light([object]), write).await
     }

@@ -12,6 +12,7 @@ mod place;
 pub mod property;
 mod reading;
 mod rooms;
+mod stamps;
 mod work;
 
 use std::sync::Arc;
@@ -29,6 +30,7 @@ pub use fault::Fault;
 pub use listing::Listed;
 pub use place::{Place, SHARED};
 pub use rooms::is_left_over;
+pub use stamps::modified;
 pub use work::{LIGHT, are_light, is_light};
 
 /// One for each node.
@@ -56,6 +58,7 @@ pub struct Memory {
     books: company::Books,
     lists: listing::Lists,
     turns: work::Turns,
+    removals: stamps::Removals,
 }
 
 /// Whether somebody may write to these addresses with an invitation; the error says why not.

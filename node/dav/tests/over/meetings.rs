@@ -68,6 +68,33 @@ async fn a_first_answer_keeps_the_schedule_tag_and_no_other_device_takes_it_back
 }
 
 #[tokio::test]
+async fn messages_of_one_second_have_increasing_dtstamps() {
+    let site = Site::with_fixed_clock().await;
+    let Site { anna, ben, .. } = &site;
+    let (hers, his) = (anna.path("calendar/m.ics"), ben.path("calendar/m.ics"));
+    let titled = |title| format!("SUMMARY:{title}\n{}", meeting("anna", "ben", "NEEDS-ACTION"));
+    let text = event("m", &titled("One"));
+    assert_ne!(anna.put(&hers, &text).await.header("etag"), "");
+    assert_eq!(anna.get(&hers).await.text, text);
+    for title in ["Two", "Three"] {
+        anna.keep("m", &titled(title)).await;
+    }
+    assert_eq!(anna.send("DELETE", &hers, &[], "").await.status, 204);
+    for status in ["ACCEPTED", "DECLINED", "TENTATIVE"] {
+        ben.keep("m", &meeting("anna", "ben", status)).await;
+    }
+    assert_eq!(ben.send("DELETE", &his, &[], "").await.status, 204);
+    ben.keep("m", &meeting("anna", "ben", "ACCEPTED")).await;
+
+    let sent = site.sent().await;
+    let lines = sent.iter().flat_map(|(_, text)| text.lines());
+    let stamps: Vec<_> = lines.filter(|line| line.starts_with("DTSTAMP")).collect();
+    assert_eq!(stamps.len(), 9);
+    let (organizer, attendee) = stamps.split_at(4);
+    assert!([organizer, attendee].iter().all(|all| all.is_sorted_by(|a, b| a < b)), "{stamps:?}");
+}
+
+#[tokio::test]
 async fn who_looks_after_a_room_decides_in_its_calendar_and_cannot_give_it_twice() {
     let site = Site::new().await;
     let ben = &site.ben;

@@ -6,7 +6,8 @@ use super::{
     Method, Outgoing, Owner, Refused, Scheduled, is_ours,
     meeting::{Item, Meeting},
     object::{exception, object, part_at, people_lines, recognised},
-    receive::say,
+    receive::{say, stamp},
+    state,
 };
 use crate::lines::{Edit, Property, put_parameter};
 
@@ -31,7 +32,7 @@ pub(super) fn stored(
             old.and_then(|old| old.counterpart(item.id)).and_then(|old| answer(old, owner));
         let now = answer(item, owner);
         if now != before && now.as_deref().is_some_and(|now| now != "NEEDS-ACTION") {
-            parts.push(recognised(item.part.0, owner.addresses, owner.now));
+            parts.push(recognised(item.part.0, owner.addresses, owner.stamp()));
         }
     }
     // a date that a guest removes is declined
@@ -69,6 +70,8 @@ fn is_first_answer(old: &Meeting<'_>, new: &Meeting<'_>, owner: Owner<'_>) -> bo
 
 /// Keeps the organiser's SEQUENCE. Some programs raise it when a guest saves, and what the organiser sends next would look old. Keeps an
 /// answer that the program has not seen, too: the organiser has it. `None` if all is right.
+///
+/// The organizer's DTSTAMP is kept for the same reason as SEQUENCE, and the EXDATEs that the attendee has added are recorded.
 fn mend(old: Option<&Meeting<'_>>, new: &Meeting<'_>, owner: Owner<'_>) -> Option<Vec<u8>> {
     let before = |item: &Item<'_>| Some(old?.counterpart(item.id)?.sequence);
     let raised = |item: &&Item<'_>| before(item).is_some_and(|before| item.sequence > before);
@@ -76,8 +79,25 @@ fn mend(old: Option<&Meeting<'_>>, new: &Meeting<'_>, owner: Owner<'_>) -> Optio
         let known = old?.counterpart(item.id).filter(|known| known.id == item.id)?;
         answer(known, owner).filter(|_| is_open(item, owner) && !is_open(known, owner))
     };
-    new.items.iter().find(|item| raised(item) || unseen(item).is_some())?;
+    let original_stamp = |item: &Item<'_>| {
+        let original = stamp(old?.counterpart(item.id)?.part);
+        (!original.is_empty() && stamp(item.part) > original).then_some(original)
+    };
+    let exdates = attendee_exdates(old, new, owner);
+    let are_recorded = exdates == state::attendee_exdates(new.calendar, owner.zones);
+    let needs_change =
+        |item: &Item<'_>| raised(&item) || unseen(item).is_some() || original_stamp(item).is_some();
+    if are_recorded && !new.items.iter().any(needs_change) {
+        return None;
+    }
     let mut changed = new.calendar.editable();
+    for item in &new.items {
+        if let (Some(part), Some(stamp)) =
+            (part_at(&mut changed.tree, item.at), original_stamp(item))
+        {
+            part.put("DTSTAMP", &stamp);
+        }
+    }
     for (item, answer) in new.items.iter().filter_map(|item| Some((item, unseen(item)?))) {
         let Some(part) = part_at(&mut changed.tree, item.at) else { continue };
         say(part, &answer, owner);
@@ -87,7 +107,24 @@ fn mend(old: Option<&Meeting<'_>>, new: &Meeting<'_>, owner: Owner<'_>) -> Optio
             part.put("SEQUENCE", &before.to_string());
         }
     }
+    let master = new.series().map(|master| master.part);
+    state::set_attendee_exdates(&mut changed, master, &exdates, owner.zones);
     Some(changed.to_bytes())
+}
+
+/// Returns the EXDATEs of `new` that the attendee has added, now or earlier, in ascending order. Removing an instance that the organizer has
+/// cancelled does not count, so that the organizer can reinstate it.
+fn attendee_exdates(old: Option<&Meeting<'_>>, new: &Meeting<'_>, owner: Owner<'_>) -> Vec<i64> {
+    let (Some(old), Some(master)) = (old, new.series()) else { return Vec::new() };
+    let Some(before) = old.series() else { return Vec::new() };
+    let recorded = state::attendee_exdates(old.calendar, owner.zones);
+    let is_added = |id: &i64| {
+        before.timing.excluded.binary_search(id).is_err()
+            && !old.exception(*id).is_some_and(|item| item.is_cancelled)
+    };
+    let excluded = master.timing.excluded.iter().copied();
+    let own = excluded.filter(|id| recorded.binary_search(id).is_ok() || is_added(id));
+    own.take(state::MAX_EXCLUDED).collect()
 }
 
 /// Most single dates that one message declines.
@@ -126,7 +163,7 @@ fn answer(item: &Item<'_>, owner: Owner<'_>) -> Option<String> {
 }
 
 fn declined<'c>(part: &IcalCst<'c>, owner: Owner<'_>) -> IcalCst<'c> {
-    let mut part = recognised(part, owner.addresses, owner.now);
+    let mut part = recognised(part, owner.addresses, owner.stamp());
     for line in people_lines(&mut part).filter(|line| Property(line).is("ATTENDEE")) {
         put_parameter(line, "PARTSTAT", "DECLINED");
     }

@@ -63,7 +63,19 @@ pub(super) struct Meeting<'c> {
 
 impl<'c> Meeting<'c> {
     pub(super) fn new(calendar: &'c Calendar<'_>, zones: &'c Zones) -> Self {
+        Self::resolved(calendar, None, zones)
+    }
+
+    /// Reads `calendar`. If it has no master component, its RECURRENCE-IDs are resolved against that of `other`, another version of the same
+    /// object: only the master component shows whether a value such as midnight in the organizer's time zone denotes a day or an instant.
+    pub(super) fn resolved(
+        calendar: &'c Calendar<'_>,
+        other: Option<&Calendar<'_>>,
+        zones: &'c Zones,
+    ) -> Self {
         let series = Series::new(calendar, zones);
+        let has_master = calendar.items().any(|item| item.first("RECURRENCE-ID").is_none());
+        let other = other.filter(|_| !has_master).map(|other| Series::new(other, zones));
         let reader = Reader::new(calendar, zones);
         let parts = calendar.tree.items.iter().enumerate().filter_map(|(at, item)| match item {
             IcalItem::Component(part) => Some((at, Component(part))),
@@ -73,7 +85,10 @@ impl<'c> Meeting<'c> {
         let items = parts.map(|(at, part)| Item {
             part,
             at,
-            id: series.named(part, &reader),
+            id: match &other {
+                Some(other) => other.named(part, &reader),
+                None => series.named(part, &reader),
+            },
             timing: Series::timing(part, &reader),
             place: part.text("LOCATION").unwrap_or_default().trim().to_owned(),
             texts: texts(part),

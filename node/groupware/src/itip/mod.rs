@@ -5,13 +5,16 @@ mod guest;
 mod meeting;
 pub(crate) mod object;
 mod organizer;
+mod personal;
 mod receive;
+mod state;
 
 #[cfg(test)]
 mod tests;
 
 pub use answer::{Answer, answered};
 pub use receive::{Ignored, Received, receive};
+pub use state::{next_stamp, with_last_sent};
 
 use crate::{
     calendar::Calendar,
@@ -127,9 +130,16 @@ pub struct Owner<'a> {
     pub zones: &'a Zones,
     /// The present moment, in seconds since the Unix epoch.
     pub now: i64,
+    /// The modification time of the stored object, or another upper bound for the DTSTAMP of earlier messages about it. See [`next_stamp`].
+    pub previous: Option<i64>,
 }
 
 impl Owner<'_> {
+    /// Returns the DTSTAMP of the messages that are generated now.
+    fn stamp(&self) -> i64 {
+        self.previous.map_or(self.now, |previous| self.now.max(previous.saturating_add(1)))
+    }
+
     fn is(&self, address: Option<&String>) -> bool {
         address.is_some_and(|address| self.addresses.contains(address))
     }
@@ -141,17 +151,27 @@ pub fn stored(
     new: &Calendar<'_>,
     owner: Owner<'_>,
 ) -> Result<Scheduled, Refused> {
+    let last_sent = old.and_then(state::last_sent);
+    let owner = Owner { previous: owner.previous.max(last_sent), ..owner };
     let old = old.map(|old| Meeting::new(old, owner.zones));
     let new = Meeting::new(new, owner.zones);
     let before = old.as_ref().and_then(|old| old.organizer.as_ref());
     let after = new.organizer.as_ref();
-    match (owner.is(before), owner.is(after)) {
+    let mut scheduled = match (owner.is(before), owner.is(after)) {
         (false, true) if before.is_some() => Err(Refused::OtherOrganizer),
         (true, false) if after.is_some() => Err(Refused::OtherOrganizer),
         (true, _) | (_, true) => organizer::stored(old.as_ref(), &new, owner),
         _ if after.is_some() => guest::stored(old.as_ref(), &new, owner),
         _ => Ok(Scheduled::default()),
+    }?;
+    // The record is carried over even if nothing is sent, because clients discard properties that they do not know.
+    let last_sent = if scheduled.messages.is_empty() { last_sent } else { Some(owner.stamp()) };
+    if let Some(stamp) = last_sent.filter(|stamp| *stamp > owner.now) {
+        let changed = scheduled.instead.as_deref().and_then(|text| Calendar::parse(text).ok());
+        let recorded = with_last_sent(changed.as_ref().unwrap_or(new.calendar), stamp, owner.now);
+        scheduled.instead = recorded.or(scheduled.instead);
     }
+    Ok(scheduled)
 }
 
 /// What follows when the owner removes an object. `answer` is false if the program asked to be silent (`Schedule-Reply: F`).
@@ -160,6 +180,7 @@ pub fn removed(
     owner: Owner<'_>,
     answer: bool,
 ) -> Result<Vec<Outgoing>, Refused> {
+    let owner = Owner { previous: owner.previous.max(state::last_sent(old)), ..owner };
     let old = Meeting::new(old, owner.zones);
     match &old.organizer {
         Some(organizer) if owner.addresses.contains(organizer) => organizer::removed(&old, owner),
@@ -175,8 +196,13 @@ pub fn author(message: &Calendar<'_>) -> Option<String> {
 }
 
 /// The single dates of a series that a message is about, by their moments; `None` if it is about all of it.
-pub fn single_dates(message: &Calendar<'_>, zones: &Zones) -> Option<Vec<i64>> {
-    let meeting = Meeting::new(message, zones);
+/// The recurrence IDs are resolved against `stored`.
+pub fn single_dates(
+    message: &Calendar<'_>,
+    stored: &Calendar<'_>,
+    zones: &Zones,
+) -> Option<Vec<i64>> {
+    let meeting = Meeting::resolved(message, Some(stored), zones);
     match meeting.series() {
         Some(_) => None,
         None => Some(meeting.items.iter().filter_map(|item| item.id).collect()),

@@ -14,6 +14,7 @@ use crate::{
     calendar::Calendar,
     lines::{Component, Edit, Property, copy, put_parameter},
     people,
+    timing::placed,
     when::{Clock, Reader, When, utc, written},
     zones::Zones,
 };
@@ -90,7 +91,7 @@ fn tidy(tree: &mut IcalCst<'_>) {
 }
 
 /// An item as its guests get it: without its owner's alarms.
-pub(super) fn invitation<'c>(part: &IcalCst<'c>, now: i64) -> IcalCst<'c> {
+pub(super) fn invitation<'c>(part: &IcalCst<'c>, stamp: i64) -> IcalCst<'c> {
     let mut part = copy(part);
     part.items.retain(|item| match item {
         IcalItem::Component(inner) => !Component(inner).is("VALARM"),
@@ -99,7 +100,7 @@ pub(super) fn invitation<'c>(part: &IcalCst<'c>, now: i64) -> IcalCst<'c> {
     for line in people_lines(&mut part) {
         PRIVATE.iter().for_each(|name| put_parameter(line, name, ""));
     }
-    part.put_whole("DTSTAMP", &[], &utc(now));
+    part.put_whole("DTSTAMP", &[], &utc(stamp));
     // Outlook takes a day for midnight to midnight without it
     let is_day =
         Component(&part).first("DTSTART").is_some_and(|line| line.value().trim().len() == 8);
@@ -110,8 +111,8 @@ pub(super) fn invitation<'c>(part: &IcalCst<'c>, now: i64) -> IcalCst<'c> {
 }
 
 /// An item as a CANCEL or a REPLY has it, with the lines of these guests alone.
-pub(super) fn recognised<'c>(part: &IcalCst<'c>, guests: &[String], now: i64) -> IcalCst<'c> {
-    let mut part = invitation(part, now);
+pub(super) fn recognised<'c>(part: &IcalCst<'c>, guests: &[String], stamp: i64) -> IcalCst<'c> {
+    let mut part = invitation(part, stamp);
     part.items.retain(|item| match item {
         IcalItem::Prop(line) if Property(line).is("ATTENDEE") => {
             people::is_one_of(Property(line), guests)
@@ -129,13 +130,21 @@ pub(super) fn recognised<'c>(part: &IcalCst<'c>, guests: &[String], now: i64) ->
 pub(crate) struct Form {
     pub(crate) start: When,
     zone: Option<String>,
+    /// The series consists of whole days, even if it writes them as midnights of a time zone, as Exchange does.
+    is_all_day: bool,
 }
 
 impl Form {
     pub(crate) fn new(series: Component<'_>, reader: &Reader<'_>) -> Option<Self> {
         let zone = series.first("DTSTART").and_then(|line| line.parameter("TZID"));
         let start = reader.time(series, "DTSTART")?;
-        Some(Self { start, zone: zone.map(Cow::into_owned) })
+        let is_all_day = placed(series, reader).is_some_and(|(start, _)| start.day);
+        Some(Self { start, zone: zone.map(Cow::into_owned), is_all_day })
+    }
+
+    /// Returns the local time with which the series denotes the instance that has the recurrence ID `id`.
+    pub(super) fn local(&self, id: i64, zones: &Zones) -> i64 {
+        if self.is_all_day { zones.home().local(id) } else { self.start.clock.local(id, zones) }
     }
 
     /// A line with a time of the series' clock.
@@ -162,7 +171,7 @@ pub(super) fn exclude(
     let reader = Reader::new(calendar, zones);
     let Some(form) = Form::new(Component(part), &reader) else { return };
     for id in ids {
-        part.push_line(form.line("EXDATE", form.start.clock.local(id, zones)));
+        part.push_line(form.line("EXDATE", form.local(id, zones)));
     }
 }
 
@@ -176,8 +185,8 @@ pub(super) fn exception<'c>(
     let reader = Reader::new(calendar, zones);
     let form = Form::new(Component(series), &reader)?;
     let start = &form.start;
-    let local = start.clock.local(id, zones);
-    let end = reader.time(Component(series), "DTEND").map(|end| match start.day {
+    let local = form.local(id, zones);
+    let end = reader.time(Component(series), "DTEND").map(|end| match form.is_all_day {
         true => local + end.local - start.local,
         false => start.clock.local(id + reader.moment(&end) - reader.moment(start), zones),
     });

@@ -84,7 +84,9 @@ fn mend(
         // out, or they could not be invited again
         let is_other =
             moves || item.place != before.place || answers.keys().any(|one| !named.contains(one));
-        let sequence = before.sequence.saturating_add(i64::from(is_other));
+        // The CANCEL carried the next SEQUENCE, so the REQUEST that revokes it must not have a lower one.
+        let is_reinstated = before.is_cancelled && !item.is_cancelled;
+        let sequence = before.sequence.saturating_add(i64::from(is_other || is_reinstated));
         if item.sequence < sequence {
             part.put("SEQUENCE", &sequence.to_string());
             is_changed = true;
@@ -288,7 +290,7 @@ fn invite(
     let series = new.series().and_then(part);
     let mut parts = Vec::new();
     for item in items {
-        let mut part = with_people(invitation(part(item)?, owner.now), series);
+        let mut part = with_people(invitation(part(item)?, owner.stamp()), series);
         if item.id.is_none() {
             // exceptions that are not for these guests
             let others = new.items.iter().filter_map(|item| item.id);
@@ -315,7 +317,7 @@ fn cancel(
             None => {
                 let series = old.series()?;
                 let part = exception(old.calendar, series.part.0, *id, owner.zones)?;
-                (series.sequence, recognised(&part, to, owner.now))
+                (series.sequence, recognised(&part, to, owner.stamp()))
             }
         });
     }
@@ -336,5 +338,5 @@ fn known<'c>(
     owner: Owner<'_>,
 ) -> (i64, IcalCst<'c>) {
     let part = with_people(item.part.copy(), series);
-    (item.sequence, recognised(&part, to, owner.now))
+    (item.sequence, recognised(&part, to, owner.stamp()))
 }

@@ -6,6 +6,7 @@ use super::{
     Owner,
     meeting::{Item, Meeting},
     object::{ANSWERED, exception, part_at, people_lines},
+    personal, state,
 };
 use crate::{
     calendar::{Calendar, MAX_COMPONENTS},
@@ -69,11 +70,11 @@ pub fn receive(
 ) -> Received {
     let method = message.whole().text("METHOD").unwrap_or_default().trim().to_ascii_uppercase();
     let sender = sender.trim().to_lowercase();
-    let meeting = Meeting::new(message, owner.zones);
+    let meeting = Meeting::resolved(message, stored, owner.zones);
     if meeting.items.is_empty() || message.uid().is_none() {
         return Received::Nothing(Ignored::NoEvent);
     }
-    let stored = stored.map(|stored| Meeting::new(stored, owner.zones));
+    let stored = stored.map(|stored| Meeting::resolved(stored, Some(message), owner.zones));
     let changed = match method.as_str() {
         "REQUEST" => request(&meeting, stored.as_ref(), &sender, owner),
         "CANCEL" => cancel(&meeting, stored.as_ref(), &sender, owner),
@@ -121,14 +122,38 @@ fn age(item: &Item<'_>) -> (i64, String) {
 }
 
 /// DTSTAMP in one form, so that its text can be compared; empty if there is none.
-fn stamp(part: Component<'_>) -> String {
+pub(super) fn stamp(part: Component<'_>) -> String {
     let stamp = part.first("DTSTAMP").and_then(|line| read(&line.value()));
     stamp.map(|(at, ..)| utc(at)).unwrap_or_default()
 }
 
-/// Whether this very version came before. The owner may have changed alarms or categories since.
-fn is_known(item: &Item<'_>, known: &Item<'_>) -> bool {
+/// Returns whether SEQUENCE and DTSTAMP give no order for two versions of a component.
+fn is_tie(item: &Item<'_>, known: &Item<'_>) -> bool {
     !stamp(item.part).is_empty() && age(item) == age(known)
+}
+
+/// Returns whether an override is only a copy of the master component that holds the attendee's settings. Its SEQUENCE is then that of the
+/// series, which cannot be compared with the SEQUENCE that Exchange assigns to the instance.
+fn is_derived(known: &Item<'_>, series: Option<&Item<'_>>) -> bool {
+    series.is_some_and(|series| age(known) == age(series) && known.is_regular(series))
+}
+
+/// Returns whether a REQUEST that ties with the stored version is a duplicate, rather than a second change within the same second.
+fn is_duplicate(message: &Meeting<'_>, stored: &Meeting<'_>) -> bool {
+    let is_stored = |item: &Item<'_>| {
+        let Some(known) = stored.counterpart(item.id) else { return false };
+        let is_excluded = |id: &i64| known.timing.excluded.binary_search(id).is_ok();
+        match item.id {
+            Some(id) if known.id.is_none() => item.is_regular(known) || is_excluded(&id),
+            _ => known.is_like(item) && item.timing.excluded.iter().all(is_excluded),
+        }
+    };
+    // The contents are compared only if the object has no digests, because a client has created or rewritten it.
+    state::was_received(stored.calendar, message.calendar).unwrap_or_else(|| {
+        let attendees = super::guests(stored.calendar);
+        let is_listed = |address: &String| attendees.binary_search(address).is_ok();
+        message.items.iter().all(is_stored) && super::guests(message.calendar).iter().all(is_listed)
+    })
 }
 
 fn request(
@@ -161,29 +186,44 @@ fn request(
             _ => None,
         });
         parts.for_each(|part| say(part, "NEEDS-ACTION", owner));
-        return Ok(finished(new, owner));
+        state::set_attendee_exdates(&mut new, None, &[], owner.zones);
+        return Ok(finished(new, message, None, owner));
+    };
+    let is_duplicate = is_duplicate(message, stored);
+    // A cancellation wins a tie.
+    let is_known = |item: &Item<'_>, known: &Item<'_>| {
+        is_tie(item, known) && (is_duplicate || known.is_cancelled)
     };
     match (message.series(), stored.series()) {
         (Some(series), Some(before)) if age(series) < age(before) => Err(Ignored::Older),
         (Some(series), Some(before)) if is_known(series, before) => Err(Ignored::Same),
-        (Some(series), _) => {
+        (Some(series), before) => {
+            // An override from the same second arrived in a message of its own, unless the stored master component is from that second too.
+            let sent = stamp(series.part);
+            let keeps_ties = !sent.is_empty() && before.is_none_or(|old| stamp(old.part) != sent);
+            let is_later = |stamp: String| stamp > sent || (keeps_ties && stamp == sent);
             // exceptions that were sent after this version of the series stay
             let later = stored.items.iter().filter(|item| {
                 item.id.is_some_and(|id| {
-                    stamp(item.part) > stamp(series.part)
+                    is_later(stamp(item.part))
                         && message.exception(id).is_none_or(|other| age(other) < age(item))
                 })
             });
-            let later: Vec<&Item<'_>> = later.collect();
+            let mut later: Vec<&Item<'_>> = later.collect();
+            let is_kept = |id: i64| later.iter().any(|later| later.id == Some(id));
+            let overrides = personal::overrides((message, &new), stored, is_kept, owner);
+            let exdates = personal::keep_exdates((message, &mut new), stored, owner);
+            let is_excluded = |item: &Item<'_>| item.id.is_some_and(|id| exdates.contains(&id));
+            later.retain(|item| !is_excluded(item));
             for item in &message.items {
                 let before = stored.counterpart(item.id);
                 let is_replaced = later.iter().any(|later| later.id == item.id);
                 if let Some(part) = part_at(&mut new.tree, item.at).filter(|_| !is_replaced) {
-                    keep_own(part, item, before, owner);
+                    personal::keep(part, item, before, owner);
                 }
             }
             let replaced: Vec<usize> = (message.items.iter())
-                .filter(|item| item.id.is_some() && later.iter().any(|later| later.id == item.id))
+                .filter(|item| is_excluded(item) || later.iter().any(|later| later.id == item.id))
                 .map(|item| item.at)
                 .collect();
             let mut at = 0;
@@ -194,7 +234,11 @@ fn request(
             let later =
                 later.into_iter().map(|item| IcalItem::Component(Box::new(item.part.copy())));
             new.tree.items.extend(later);
-            Ok(finished(new, owner))
+            let overrides = overrides.into_iter().map(|part| IcalItem::Component(Box::new(part)));
+            new.tree.items.extend(overrides);
+            state::set_attendee_exdates(&mut new, Some(series.part), &exdates, owner.zones);
+            personal::keep_private(&mut new, stored);
+            Ok(finished(new, message, Some(stored), owner))
         }
         // single dates of a series, whose other dates the calendar has
         (None, series) => {
@@ -203,15 +247,16 @@ fn request(
             for item in &message.items {
                 let known = item.id.and_then(|id| stored.exception(id));
                 let is_stale = match (known, series) {
-                    (Some(known), _) => age(item) < age(known) || is_known(item, known),
-                    (None, Some(series)) => stamp(item.part) < stamp(series.part),
-                    (None, None) => false,
+                    (Some(known), _) if is_known(item, known) => true,
+                    (Some(known), _) if !is_derived(known, series) => age(item) < age(known),
+                    (_, Some(series)) => stamp(item.part) < stamp(series.part),
+                    (_, None) => false,
                 };
                 let Some(part) = part_at(&mut new.tree, item.at).filter(|_| !is_stale) else {
                     continue;
                 };
                 is_older = false;
-                keep_own(part, item, known.or(series), owner);
+                personal::keep(part, item, known.or(series), owner);
                 let part = IcalItem::Component(Box::new(part.clone()));
                 let count = changed.tree.items.len();
                 match known.and_then(|known| changed.tree.items.get_mut(known.at)) {
@@ -223,43 +268,23 @@ fn request(
             if is_older {
                 return Err(Ignored::Older);
             }
-            Ok(finished(changed, owner))
+            Ok(finished(changed, message, Some(stored), owner))
         }
     }
 }
 
 /// The text that is stored: no message any more, and with all of its time zones.
-fn finished(mut calendar: Calendar<'_>, owner: Owner<'_>) -> Vec<u8> {
+fn finished(
+    mut calendar: Calendar<'_>,
+    message: &Meeting<'_>,
+    stored: Option<&Meeting<'_>>,
+    owner: Owner<'_>,
+) -> Vec<u8> {
+    state::record_received(&mut calendar, stored.map(|stored| stored.calendar), message.calendar);
     calendar.tree.drop("METHOD");
     owner.zones.complete(&mut calendar.tree, owner.now);
     // without what may stand around it in a mail
     calendar.tree.to_bytes()
-}
-
-/// Carries over what belongs to the guest: alarms, and the answer if the time is still the same.
-fn keep_own(part: &mut IcalCst<'_>, item: &Item<'_>, before: Option<&Item<'_>>, owner: Owner<'_>) {
-    let Some(before) = before else { return };
-    let alarms = before.part.components().filter(|inner| inner.is("VALARM"));
-    let alarms: Vec<_> = alarms.map(|alarm| alarm.0.to_bytes()).collect();
-    for alarm in alarms {
-        if let Ok(alarm) = IcalCst::parse(&alarm) {
-            part.push_component(alarm.into_static());
-        }
-    }
-    let moves = match item.id {
-        Some(id) if before.id.is_none() => item.timing.is_moved(id, &before.timing),
-        _ => item.moves(before),
-    };
-    if moves || before.is_cancelled {
-        return;
-    }
-    if let Some(transparency) = before.part.text("TRANSP") {
-        part.put("TRANSP", &transparency);
-    }
-    let answer = before.guest(owner.addresses).and_then(|line| line.parameter("PARTSTAT"));
-    if let Some(answer) = answer {
-        say(part, &answer, owner);
-    }
 }
 
 /// Sets the owner's answer.
@@ -287,12 +312,16 @@ fn cancel(
     for item in &message.items {
         let known = item.id.and_then(|id| stored.exception(id));
         // Exchange numbers single dates apart from their series, so that only the time tells which is newer
-        let is_stale = match (item.id, known, stored.series()) {
+        let numbered = known.filter(|known| !is_derived(known, stored.series()));
+        let is_stale = match (item.id, numbered, stored.series()) {
             (Some(_), None, Some(series)) => {
                 !stamp(item.part).is_empty() && stamp(item.part) < stamp(series.part)
             }
             (_, known, series) => {
-                known.or(series).is_some_and(|known| item.sequence < known.sequence)
+                known.or(series).is_some_and(|known| match stamp(item.part).is_empty() {
+                    true => item.sequence < known.sequence,
+                    false => age(item) < age(known),
+                })
             }
         };
         if is_stale {
@@ -363,6 +392,7 @@ fn reply(
             ignored = ignored.and(Some(Ignored::Older));
             continue;
         }
+        let version = reply_version(item, asked, &status);
         let mut places = vec![known.at];
         if let (Some(id), None) = (item.id, known.id) {
             if !Series::new(stored.calendar, owner.zones).has(id) {
@@ -390,13 +420,26 @@ fn reply(
                 if guest.is("ATTENDEE") && people::is_one_of(guest, &sender) {
                     put_parameter(line, "PARTSTAT", &status);
                     put_parameter(line, "RSVP", "");
-                    put_parameter(line, ANSWERED, &stamp(item.part));
+                    put_parameter(line, ANSWERED, &version);
                 }
             }
         }
         ignored = None;
     }
     ignored.map_or(Ok(changed.to_bytes()), Err)
+}
+
+/// Returns the value of [`ANSWERED`] for a reply: its DTSTAMP, with a suffix if it changes a reply from the same second. The value must change
+/// whenever the status does, because it shows whether the organizer's client has seen the reply.
+fn reply_version(reply: &Item<'_>, asked: Property<'_>, status: &str) -> String {
+    let (stamp, recorded) = (stamp(reply.part), asked.parameter(ANSWERED).unwrap_or_default());
+    if stamp.is_empty() || !recorded.starts_with(&stamp) {
+        stamp
+    } else if asked.has("PARTSTAT", status) {
+        recorded.into_owned()
+    } else {
+        format!("{stamp}-{status}")
+    }
 }
 
 /// Whether a guest has answered again since, or has answered to an earlier time.
@@ -406,7 +449,9 @@ fn is_outdated(answer: &Item<'_>, known: &Item<'_>, asked: Property<'_>) -> bool
         Some(id) if known.id.is_none() => start.is_some_and(|(at, _)| at != id),
         _ => start.is_some() && start != known.timing.start,
     };
+    // A reply for the series does not supersede an earlier reply for one instance.
+    let recorded = asked.parameter(ANSWERED).filter(|_| answer.id == known.id).unwrap_or_default();
     // SEQUENCE alone says nothing, since some programs raise it each time they save
-    *stamp(answer.part) < *asked.parameter(ANSWERED).unwrap_or_default()
+    stamp(answer.part).as_str() < recorded.split('-').next().unwrap_or_default()
         || (answer.sequence < known.sequence && is_other_time)
 }

@@ -1,3 +1,5 @@
+mod updates;
+
 use super::*;
 use crate::when::read;
 
@@ -12,7 +14,7 @@ fn at(text: &str) -> i64 {
 /// Runs something as one of the people, on the first of May.
 fn with<T>(address: &str, run: impl FnOnce(Owner<'_>) -> T) -> T {
     let (addresses, zones) = ([address.to_owned()], Zones::default().at("Europe/Berlin").unwrap());
-    run(Owner { addresses: &addresses, zones: &zones, now: at("20260501T000000") })
+    run(Owner { addresses: &addresses, zones: &zones, now: at("20260501T000000"), previous: None })
 }
 
 fn object(parts: &[String]) -> String {
@@ -279,7 +281,8 @@ fn a_guest_answers_and_moves_nothing() {
     ] {
         let scheduled = store(old.map(|old| &**old), &new, BEN).unwrap();
         assert_eq!(told(&scheduled.messages), expected, "{name}");
-        assert_eq!(scheduled.instead, None);
+        // The server records an EXDATE of the attendee, and stores every other change as it was sent.
+        assert_eq!(scheduled.instead.is_some(), new.contains("EXDATE"), "{name}");
     }
     let raised = accepted.replace("SUMMARY", "SEQUENCE:3\r\nSUMMARY");
     let instead = store(Some(&accepted), &raised, BEN).unwrap().instead.unwrap();

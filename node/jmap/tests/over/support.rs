@@ -9,7 +9,10 @@ use axum::{
     response::Response,
 };
 use posthouse_auth::{AuthOptions, Authenticator, Identity, Origin as From, Service, Step};
-use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, Timestamp};
+use posthouse_cluster::{
+    Environment, GroupId, Node, NodeId, NodeOptions, Timestamp,
+    env::{BoxFuture, Clock},
+};
 use posthouse_directory::{
     Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, Origin,
     State, User, fresh_id,
@@ -74,10 +77,38 @@ pub fn account(domain: DomainId, name: &str, kind: Kind, state: State) -> Accoun
     }
 }
 
+/// A wall clock that does not advance. Timers and the monotonic clock are real.
+struct FixedClock(Arc<dyn Clock>, Timestamp);
+
+impl Clock for FixedClock {
+    fn now(&self) -> Timestamp {
+        self.1
+    }
+
+    fn monotonic(&self) -> std::time::Duration {
+        self.0.monotonic()
+    }
+
+    fn sleep(&self, duration: std::time::Duration) -> BoxFuture<()> {
+        self.0.sleep(duration)
+    }
+}
+
 impl Site {
     pub async fn new() -> Self {
+        Self::with(Environment::real()).await
+    }
+
+    /// Returns a site on which everything happens in the same millisecond.
+    pub async fn with_fixed_clock() -> Self {
+        let env = Environment::real();
+        let clock = Arc::new(FixedClock(env.clock.clone(), env.clock.now()));
+        Self::with(Environment { clock, ..env }).await
+    }
+
+    async fn with(env: Environment) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let (env, at) = (Environment::real(), |name: &str| folder.path().join(name));
+        let at = |name: &str| folder.path().join(name);
         let node = Node::open(env.clone(), NodeOptions::alone(NodeId(1), at("log"))).await.unwrap();
         let options = DirectoryOptions { folder: at("domain"), bootstrap: true };
         let directory = Directory::open(&node, options).await.unwrap();

@@ -72,7 +72,8 @@ impl Planner {
     ) -> Result<(Vec<u8>, bool), Ignored> {
         let named = stored.into_iter().chain([arrived]).flat_map(itip::people);
         let own = self.directory.own_among(account, named);
-        let owner = itip::Owner { addresses: &own, zones: &self.zones, now: self.now };
+        let owner =
+            itip::Owner { addresses: &own, zones: &self.zones, now: self.now, previous: None };
         match itip::receive(arrived, stored, sender, owner) {
             Received::Store { object, only_answers } => Ok((object, only_answers)),
             Received::Nothing(why) => Err(why),

@@ -212,16 +212,19 @@ async fn a_room_answers_by_its_terms_and_is_never_had_twice() {
     assert!(book(&site, "ben", "d", &day(5)).await.contains("Only some people may book it"));
     change(&site, Deputy { owner: anna, who: ben }.set(true)).await;
     let for_anna = format!("{}\nORGANIZER:mailto:anna@example.test", day(5));
-    assert!(book(&site, "ben", "e", &for_anna).await.contains("ACCEPTED"));
+    let first = book(&site, "ben", "e", &for_anna).await;
+    assert!(first.contains("ACCEPTED"));
 
     // who has it may call it something else, whatever the terms are by now, but not move it
     change(&site, Booking { bookers: Some(Vec::new()), ..terms }.set(room)).await;
-    book(&site, "anna", "e", &format!("{}\nSEQUENCE:1\nSUMMARY:Other", day(5))).await;
+    let renamed = book(&site, "anna", "e", &format!("{}\nSEQUENCE:1\nSUMMARY:Other", day(5))).await;
     let text = kept(&site, room, "e").await;
     assert!(text.contains("Other") && text.contains("ACCEPTED"), "{text}");
-    assert!(
-        book(&site, "anna", "e", &format!("{}\nSEQUENCE:2", day(6))).await.contains("DECLINED")
-    );
+    let moved = book(&site, "anna", "e", &format!("{}\nSEQUENCE:2", day(6))).await;
+    assert!(moved.contains("DECLINED"));
+    let lines = [&first, &renamed, &moved].into_iter().flat_map(|reply| reply.lines());
+    let stamps: Vec<_> = lines.filter(|line| line.starts_with("DTSTAMP")).collect();
+    assert!(stamps.len() >= 2 && stamps.is_sorted_by(|a, b| a < b), "{stamps:?}");
     assert!(kept(&site, room, "e").await.contains("CANCELLED"));
     told(&site, &["to the room. It accepts.", "to the room. It declines. It is taken"]).await;
 }

@@ -68,7 +68,7 @@ const OF_PHONE: &str = "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:phone\r\nBEGIN:
 
 #[tokio::test]
 async fn a_change_keeps_all_else_that_a_phone_has_written() {
-    let site = Site::new().await;
+    let site = Site::with_fixed_clock().await;
     let anna = desk(&site.anna, &site.anna, "CalendarEvent");
     let calendar = anna.of("Calendar").first().await;
     let place = (&site.anna, &*calendar);
@@ -86,16 +86,22 @@ async fn a_change_keeps_all_else_that_a_phone_has_written() {
     anna.change(&id, record).await;
     let expected =
         OF_PHONE.replace("Tee", "Kaffee").replace("PT5M", "PT10M").replace("\"Far, Fred\"", "Fred");
-    assert_eq!(stored(&site, place, &id).await, expected);
+    // The changes happen within one second, so the server adds the DTSTAMP of its last message.
+    let without_record = async || {
+        let text = stored(&site, place, &id).await;
+        let lines = text.split_inclusive('\n');
+        lines.filter(|line| !line.starts_with("X-POSTHOUSE-LAST-SENT:")).collect::<String>()
+    };
+    assert_eq!(without_record().await, expected);
     anna.change(&format!("{id}_20900314T090000"), json!({ "description": "Cake" })).await;
-    let kept = stored(&site, place, &id).await;
+    let kept = without_record().await;
     assert!(kept.starts_with(expected.trim_end_matches("END:VCALENDAR\r\n")), "{kept}");
     assert_eq!((kept.matches("X-TRAVEL").count(), kept.matches("X-ALARM").count()), (2, 2));
 }
 
 #[tokio::test]
 async fn invitations_and_answers_go_out_once_and_only_if_asked_for() {
-    let site = Site::new().await;
+    let site = Site::with_fixed_clock().await;
     let (anna, ben) = (
         desk(&site.anna, &site.anna, "CalendarEvent"),
         desk(&site.ben, &site.ben, "CalendarEvent"),
@@ -163,6 +169,9 @@ async fn invitations_and_answers_go_out_once_and_only_if_asked_for() {
         "{no}"
     );
     assert!(off.contains("METHOD:CANCEL"), "{off}");
+    let stamp =
+        |text: &str| text.lines().find(|line| line.starts_with("DTSTAMP")).unwrap().to_owned();
+    assert!(stamp(invitation) < stamp(off) && stamp(yes) < stamp(no), "{invitation}{off}{yes}{no}");
 
     let span = json!({ "id": site.ben.account(), "utcStart": "2090-03-13T00:00:00Z", "utcEnd": "2090-03-20T00:00:00Z" });
     let times = anna.of("Principal").call("getAvailability", span).await;

@@ -91,7 +91,8 @@ impl Planner {
             return Ok(Step::Keep(self.change(merged)?, Booked::answered("Its calendar has it.")));
         }
         let open = parse(&merged.0)?;
-        let owner = itip::Owner { addresses: &own, zones: &self.zones, now: self.now };
+        let previous = asked.known.as_ref().map(posthouse_planner::modified);
+        let owner = itip::Owner { addresses: &own, zones: &self.zones, now: self.now, previous };
         let saying =
             |answer| answered(&arrived, &open, owner, answer).ok_or("There is no such date.");
         // what is compared is what would be kept, whatever the message claims
@@ -110,7 +111,8 @@ impl Planner {
             Answer::Tentative => Booked::passed_on(HELD),
             Answer::Declined => Booked::answered(&format!("It declines. {why}")),
         };
-        let kept = if answer == Answer::Declined {
+        let stamp = itip::next_stamp(Some(&open), owner);
+        let mut kept = if answer == Answer::Declined {
             // a meeting that moved away does not keep the time that it had
             let off = booking::called_off(&arrived);
             match self.merged(asked.room, &parse(&off)?, stored.as_ref(), sender) {
@@ -120,6 +122,9 @@ impl Planner {
         } else {
             (booking::kept(&said), false)
         };
+        let recorded = Calendar::parse(&kept.0).ok();
+        let recorded = recorded.and_then(|object| itip::with_last_sent(&object, stamp, self.now));
+        kept.0 = recorded.unwrap_or(kept.0);
         Ok(Step::Keep(Change { mail, ..self.change(kept)? }, booked))
     }
 
@@ -255,7 +260,7 @@ fn answered(
     owner: itip::Owner<'_>,
     answer: Answer,
 ) -> Option<Vec<u8>> {
-    let dates: Vec<(Answer, Option<i64>)> = match itip::single_dates(arrived, owner.zones) {
+    let dates: Vec<(Answer, Option<i64>)> = match itip::single_dates(arrived, asked, owner.zones) {
         Some(dates) => dates.into_iter().map(|date| (answer, Some(date))).collect(),
         None => {
             let before = itip::declined_dates(arrived, owner).into_iter();

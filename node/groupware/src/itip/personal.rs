@@ -1,0 +1,173 @@
+//! The parts of an attendee's copy that survive updates from the organizer (RFC 6638 §3.2.2.1).
+
+use ical::tree::cst::{IcalCst, IcalItem};
+
+use super::{
+    Owner,
+    meeting::{Item, Meeting},
+    object::{exception, exclude, part_at},
+    receive::say,
+    state,
+};
+use crate::{
+    calendar::{Calendar, MAX_COMPONENTS},
+    lines::{Component, Edit, Property},
+    series::Series,
+    sharing::is_private,
+};
+
+/// Name prefixes of the properties that the attendee controls.
+const PERSONAL: [&str; 5] =
+    ["CATEGORIES", "COLOR", "X-APPLE-TRAVEL-", "X-MOZ-LASTACK", "X-MOZ-SNOOZE-TIME"];
+/// Properties that state whether the attendee is busy. Like the participation status, they apply to one particular time.
+const AVAILABILITY: [&str; 2] = ["TRANSP", "X-MICROSOFT-CDO-BUSYSTATUS"];
+
+fn is_personal(line: Property<'_>) -> bool {
+    let name = line.name().to_ascii_uppercase();
+    PERSONAL.iter().any(|prefix| name.starts_with(prefix))
+}
+
+fn is_availability(line: Property<'_>) -> bool {
+    AVAILABILITY.iter().any(|name| line.is(name))
+}
+
+/// Ranks the CLASS of a component. A higher value is stricter.
+fn strictness(part: Component<'_>) -> u8 {
+    match part.text("CLASS").map(|class| class.trim().to_ascii_uppercase()).as_deref() {
+        None | Some("PUBLIC") => 0,
+        Some("PRIVATE") => 2,
+        Some("CONFIDENTIAL") => 3,
+        Some(_) => 1,
+    }
+}
+
+fn keep_stricter_class(part: &mut IcalCst<'_>, before: Component<'_>) {
+    if strictness(before) > strictness(Component(part)) {
+        part.drop("CLASS");
+        part.put("CLASS", before.text("CLASS").unwrap_or_default().trim());
+    }
+}
+
+/// Copies the attendee's settings from `before` into `part`, the updated form of `item`. For a new override, `before` is the master component.
+pub(super) fn keep(
+    part: &mut IcalCst<'_>,
+    item: &Item<'_>,
+    before: Option<&Item<'_>>,
+    owner: Owner<'_>,
+) {
+    let Some(before) = before else { return };
+    let is_rescheduled = match item.id {
+        Some(id) if before.id.is_none() => item.timing.is_moved(id, &before.timing),
+        _ => item.moves(before),
+    };
+    copy_settings(part, before, is_rescheduled, owner);
+}
+
+fn copy_settings(
+    part: &mut IcalCst<'_>,
+    before: &Item<'_>,
+    is_rescheduled: bool,
+    owner: Owner<'_>,
+) {
+    let keeps_reply = !is_rescheduled && !before.is_cancelled;
+    let is_kept = |line: Property<'_>| is_personal(line) || (keeps_reply && is_availability(line));
+    for line in before.part.properties().filter(|line| is_kept(*line)) {
+        if is_availability(line) {
+            // The two properties must not contradict each other.
+            AVAILABILITY.iter().for_each(|name| part.drop(name));
+        } else {
+            part.drop(line.name());
+        }
+    }
+    for item in before.part.copy().into_static().items {
+        match item {
+            IcalItem::Prop(line) if is_kept(Property(&line)) => drop(part.push_line(line)),
+            IcalItem::Component(alarm) if Component(&alarm).is("VALARM") => {
+                part.push_component(*alarm);
+            }
+            _ => {}
+        }
+    }
+    keep_stricter_class(part, before.part);
+    let status = before.guest(owner.addresses).and_then(|line| line.parameter("PARTSTAT"));
+    if let Some(status) = status.filter(|_| keeps_reply) {
+        say(part, &status, owner);
+    }
+}
+
+/// Returns the attendee's settings of a component in a form that can be compared.
+fn settings(item: &Item<'_>, owner: Owner<'_>) -> impl PartialEq + use<> {
+    let lines = item.part.properties().filter(|line| is_personal(*line) || is_availability(*line));
+    let mut lines: Vec<_> = lines.map(|line| format!("{}:{}", line.name(), line.value())).collect();
+    lines.sort();
+    let alarms: Vec<_> = item.part.components().map(|alarm| alarm.0.to_bytes()).collect();
+    let status = item.guest(owner.addresses).and_then(|line| line.parameter("PARTSTAT"));
+    (lines, alarms, status.map(String::from), strictness(item.part))
+}
+
+/// Recreates, from the updated master component, the overrides that exist only to hold the attendee's settings for one instance.
+///
+/// `new` is the message without alarms. The instances for which `is_replaced` holds are skipped.
+pub(super) fn overrides(
+    (message, new): (&Meeting<'_>, &Calendar<'_>),
+    stored: &Meeting<'_>,
+    is_replaced: impl Fn(i64) -> bool,
+    owner: Owner<'_>,
+) -> Vec<IcalCst<'static>> {
+    let (Some(master), Some(before)) = (message.series(), stored.series()) else {
+        return Vec::new();
+    };
+    let Some(IcalItem::Component(template)) = new.tree.items.get(master.at) else {
+        return Vec::new();
+    };
+    let (series, inherited) = (Series::new(message.calendar, owner.zones), settings(before, owner));
+    let recreate = |item: &Item<'_>| {
+        let id = item.id.filter(|id| !is_replaced(*id) && message.exception(*id).is_none())?;
+        if item.is_cancelled || settings(item, owner) == inherited || series.date(id).is_none() {
+            return None;
+        }
+        let mut part = exception(message.calendar, template, id, owner.zones)?.into_static();
+        copy_settings(&mut part, item, item.timing.is_moved(id, &master.timing), owner);
+        Some(part)
+    };
+    let room = MAX_COMPONENTS.saturating_sub(new.tree.items.len());
+    stored.items.iter().filter_map(recreate).take(room).collect()
+}
+
+/// Adds the attendee's own EXDATEs to the master component in `new`, and returns their recurrence IDs. An instance that the organizer has
+/// moved or excluded is no longer the attendee's exclusion.
+pub(super) fn keep_exdates(
+    (message, new): (&Meeting<'_>, &mut Calendar<'_>),
+    stored: &Meeting<'_>,
+    owner: Owner<'_>,
+) -> Vec<i64> {
+    let (Some(master), Some(before)) = (message.series(), stored.series()) else {
+        return Vec::new();
+    };
+    let series = Series::new(message.calendar, owner.zones);
+    let mut ids = state::attendee_exdates(stored.calendar, owner.zones);
+    ids.retain(|id| {
+        let is_moved = |item: &Item<'_>| item.timing.is_moved(*id, &before.timing);
+        series.date(*id).is_some() && !message.exception(*id).is_some_and(is_moved)
+    });
+    if let Some(part) = part_at(&mut new.tree, master.at) {
+        exclude(message.calendar, part, ids.iter().copied(), owner.zones);
+    }
+    ids
+}
+
+/// Keeps a private object private when an update removes the only override that carried the CLASS.
+pub(super) fn keep_private(new: &mut Calendar<'_>, stored: &Meeting<'_>) {
+    if is_private(new) || !is_private(stored.calendar) {
+        return;
+    }
+    let strictest = stored.calendar.items().max_by_key(|part| strictness(*part));
+    let Some(strictest) = strictest else { return };
+    for item in &mut new.tree.items {
+        if let IcalItem::Component(part) = item
+            && !Component(part).is("VTIMEZONE")
+        {
+            keep_stricter_class(part, strictest);
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! Upper bounds for the DTSTAMP of earlier scheduling messages, which keep successive messages about one event in order.
+
+use std::collections::HashMap;
+
+use parking_lot::Mutex;
+use posthouse_directory::AccountId;
+use posthouse_store::Object;
+
+/// Returns the modification time of an object in seconds since the Unix epoch.
+pub fn modified(object: &Object) -> i64 {
+    i64::try_from(object.changed.0 / 1000).unwrap_or(0)
+}
+
+/// The DTSTAMP of the messages that were sent for events removed through this node, by owner and UID.
+///
+/// Some clients move an event with DELETE followed by PUT, and no stored object connects the two requests. An entry is needed only until the
+/// clock has passed it.
+#[derive(Default)]
+pub(crate) struct Removals(Mutex<HashMap<(AccountId, String), i64>>);
+
+impl Removals {
+    pub(crate) fn record(&self, owner: AccountId, uid: String, stamp: i64, now: i64) {
+        let mut stamps = self.0.lock();
+        stamps.retain(|_, stamp| *stamp >= now);
+        stamps.insert((owner, uid), stamp);
+    }
+
+    pub(crate) fn last_sent(&self, owner: AccountId, uid: &str) -> Option<i64> {
+        self.0.lock().get(&(owner, uid.to_owned())).copied()
+    }
+}
