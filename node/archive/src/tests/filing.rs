@@ -1,7 +1,5 @@
 //! What goes into the archive, and that nothing takes it out.
 
-use std::time::Instant;
-
 use posthouse_store::{
     Direction::{In, Out},
     Facts, FlagChange, Flags, Holding, Message, ObjectChange, ObjectKind, Only, Reached, Refusal,
@@ -215,40 +213,4 @@ async fn a_message_is_stored_once_and_outlives_its_mailbox() {
     }
     assert_eq!((site.volumes().await[0].messages, site.problems().await), (2, Vec::new()));
     site.end().await;
-}
-
-/// `cargo nextest run --release -p posthouse-archive --run-ignored only --no-capture`
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "a measurement"]
-async fn what_archiving_costs_delivery() {
-    const ROUNDS: u64 = 5;
-    const EACH: u64 = 25;
-    const SENDERS: u64 = 16;
-    let sites = [Arc::new(Site::off().await), Arc::new(Site::on().await)];
-    let mut seconds = [Vec::new(), Vec::new()];
-    for round in 0..ROUNDS {
-        for (site, seconds) in sites.iter().zip(&mut seconds) {
-            let started = Instant::now();
-            let send = move |site: Arc<Site>, sender| async move {
-                for number in 0..EACH {
-                    let message =
-                        text(&format!("{round} {sender} {number}")) + &"some words\r\n".repeat(350);
-                    site.receive_at(0, ("pal@far.test", ANNA), &message).await;
-                }
-            };
-            let all: tokio::task::JoinSet<_> =
-                (0..SENDERS).map(|one| send(site.clone(), one)).collect();
-            all.join_all().await;
-            seconds.push(started.elapsed().as_secs_f64());
-        }
-    }
-    let count = ROUNDS * EACH * SENDERS;
-    assert_eq!(u64::from(sites[1].volumes().await[0].messages), count);
-    let pages = "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size";
-    let more = (sites[1].count(1, pages) - sites[0].count(1, pages)) / count as i64;
-    let mut ratios: Vec<_> = seconds[1].iter().zip(&seconds[0]).map(|(on, off)| on / off).collect();
-    ratios.sort_by(f64::total_cmp);
-    println!(
-        "time with the archive to time without: {ratios:.2?}; {more} bytes more for a message"
-    );
 }
