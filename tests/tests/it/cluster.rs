@@ -269,10 +269,7 @@ fn everything_in(folder: &Path) -> Vec<PathBuf> {
 fn what_root_lets_join_belongs_to_whom_the_folder_belongs_to() {
     /// Whom the service runs as.
     const SERVICE: u32 = 64_321;
-    if !nix::unistd::geteuid().is_root() {
-        eprintln!("left out: only root can act as somebody else");
-        return;
-    }
+    assert!(nix::unistd::geteuid().is_root(), "this test needs root to change its user");
     let cluster = TestCluster::start(1).unwrap();
     let code = cluster.invite(1).unwrap();
     let place = tempfile::tempdir().unwrap();

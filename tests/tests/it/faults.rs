@@ -82,10 +82,7 @@ fn a_wall_clock_that_jumps_costs_nothing_that_was_acknowledged() {
 
 #[test]
 fn a_store_whose_leader_has_no_room_is_led_elsewhere_until_there_is_room_again() {
-    if !nix::unistd::geteuid().is_root() {
-        eprintln!("skipped: only root can mount a small disk");
-        return;
-    }
+    assert!(nix::unistd::geteuid().is_root(), "this test needs root to mount a small disk");
     let folder = tempfile::tempdir().unwrap();
     let disk = Disk::new(folder.path(), 800).unwrap();
     let mut options = ClusterOptions::nodes(3);

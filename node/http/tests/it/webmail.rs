@@ -74,9 +74,6 @@ async fn the_webmail_is_at_the_top_and_old_addresses_lead_on() {
     assert_eq!(https.get("/queue?page=2").await.header("location"), "/admin/queue?page=2");
     assert_eq!(https.get("/jmap/nothing").await.status, StatusCode::NOT_FOUND);
     assert_eq!(admin.get("/healthz").await.text(), "ok\n");
-    if !posthouse_http::HAS_PAGES {
-        return;
-    }
     let (webmail, administration) =
         (scripts(&https.get("/").await), scripts(&admin.get("/admin/").await));
     assert_ne!(webmail, administration);
@@ -126,7 +123,6 @@ async fn a_page_begins_with_the_look_of_its_host_and_then_of_its_user() {
     let allow =
         json!({"rules": true, "forwardOutside": true, "remotePictures": true, "offline": false});
     assert_eq!(start["appearance"]["allow"], allow);
-    if posthouse_http::HAS_PAGES {
         let page = bert.get("/mail").await.text();
         let written =
             page.split("name=\"posthouse\" content=\"").nth(1).unwrap().split('"').next().unwrap();
@@ -136,7 +132,6 @@ async fn a_page_begins_with_the_look_of_its_host_and_then_of_its_user() {
         let read =
             special.iter().fold(written.to_owned(), |text, (one, as_)| text.replace(one, as_));
         assert_eq!(serde_json::from_str::<Value>(&read).unwrap(), start);
-    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
