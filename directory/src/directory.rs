@@ -354,6 +354,12 @@ impl Directory {
         self.copy(|index| index.principal(principal))
     }
 
+    /// Returns the accounts that have this SID. There are several if more than one source has mapped the same user.
+    pub fn with_sid(&self, sid: &crate::Sid) -> Vec<Arc<Account>> {
+        let ids = self.read(|index| index.with_sid(sid).to_vec());
+        ids.into_iter().filter_map(|id| self.account(id)).collect()
+    }
+
     /// An account by id.
     pub fn account(&self, id: AccountId) -> Option<Arc<Account>> {
         self.copy(|index| index.entry(id))

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, Space};
+use crate::{AccountId, Change, Sid, Space};
 
 /// What the source of a mapped account says of its mail. Kept beside the account, so that what accounts are on the wire stays.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +23,12 @@ pub struct FromSource {
     /// Users, and groups whose members, open it: it is a shared mailbox.
     #[serde(skip_serializing_if = "is_default")]
     pub delegates: Vec<AccountId>,
+    /// The `objectSid` of an Active Directory user. Kerberos and NTLM logins are mapped by it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub sid: Option<Sid>,
+    /// Addresses that the entry lists but does not receive, because another entry of the source has a stronger claim to them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub outranked: Vec<String>,
 }
 
 /// Who may write to the addresses of an account; by default everybody.
@@ -109,9 +115,11 @@ mod tests {
             writers: Writers { inside: true, only: Some(vec![]), never: vec![id] },
             forward: Some(Forward { to: ForwardTo::Account(id), copy: true }),
             delegates: vec![id],
+            sid: Sid::from_bytes(b"\x01\x01\0\0\0\0\0\x05\x12\0\0\0"),
+            outranked: vec!["boss@b.test".into()],
         };
         let text = format!(
-            r#"{{"hidden":true,"nickname":"chief","writers":{{"inside":true,"only":[],"never":["{uuid}"]}},"forward":{{"to":{{"account":"{uuid}"}},"copy":true}},"delegates":["{uuid}"]}}"#
+            r#"{{"hidden":true,"nickname":"chief","writers":{{"inside":true,"only":[],"never":["{uuid}"]}},"forward":{{"to":{{"account":"{uuid}"}},"copy":true}},"delegates":["{uuid}"],"sid":"S-1-5-18","outranked":["boss@b.test"]}}"#
         );
         assert_eq!(serde_json::from_str::<FromSource>(&text).unwrap(), all);
         assert_eq!(serde_json::to_string(&all).unwrap(), text);

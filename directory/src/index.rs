@@ -24,8 +24,8 @@ use uuid::Uuid;
 
 use crate::{
     Account, AccountId, AccountView, Collision, Domain, DomainId, FromSource, Invite, Kind,
-    KindView, MailboxMove, NodeInfo, Origin, OriginView, PersonEntry, Rights, SourceId, SourceSpec,
-    Space, StateView, StoreId, StoreInfo,
+    KindView, MailboxMove, NodeInfo, Origin, OriginView, PersonEntry, Rights, Sid, SourceId,
+    SourceSpec, Space, StateView, StoreId, StoreInfo,
     claim::{DomainNames, given_places, implied_place},
     machine::{own_rights, store_of},
     name, settings,
@@ -85,6 +85,8 @@ pub(crate) struct Index {
     patterns: HashMap<DomainId, Patterns>,
     logins: Names,
     principals: Names,
+    /// Accounts by [`FromSource::sid`].
+    sids: Names,
     /// Mapped accounts by source and key.
     mapped: Names,
     of_source: HashMap<SourceId, BTreeSet<AccountId>>,
@@ -336,6 +338,12 @@ impl Index {
                 Some(said) => self.from_source.insert(id, said),
                 None => self.from_source.remove(&id),
             };
+            if let Some(sid) = before.as_ref().and_then(|said| said.sid.as_ref()) {
+                self.sids.remove(sid, id);
+            }
+            if let Some(sid) = self.from_source.get(&id).and_then(|said| said.sid.as_ref()) {
+                self.sids.add(sid, id);
+            }
             let [old, new] = [before.as_ref(), self.from_source.get(&id)]
                 .map(|said| said.map_or(&[][..], |said| &said.delegates));
             self.sharing.set_delegates(id, old, new);
@@ -440,6 +448,10 @@ impl Index {
 
     pub(crate) fn principal(&self, principal: &str) -> Option<&PersonEntry> {
         self.entry(*self.principals.get(name::principal(principal)?.as_str()).first()?)
+    }
+
+    pub(crate) fn with_sid(&self, sid: &Sid) -> &[AccountId] {
+        self.sids.get(sid)
     }
 
     /// Groups that the account is in, nested ones too, disabled ones not.

@@ -35,6 +35,7 @@ mod sending;
 mod settings;
 mod sharee;
 mod shares;
+mod sid;
 mod submit;
 #[cfg(test)]
 mod testing;
@@ -69,4 +70,5 @@ pub use sending::SendAs;
 pub use settings::*;
 pub use sharee::{NoSharee, Sight};
 pub use shares::{Access, Opened, Share};
+pub use sid::Sid;
 pub use times::{LocalTime, TimeRange, Times};

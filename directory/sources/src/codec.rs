@@ -1,10 +1,12 @@
 //! What the table of fields makes of an entry, for all kinds of directories.
 
+use std::collections::BTreeMap;
+
 use posthouse_directory::{Person, ResourceInfo, ResourceKind};
 
 use crate::{
     ad::Entry,
-    mapped::{MappedEntry, MappedKind, Skipped},
+    mapped::{AddressKind, MappedEntry, MappedKind, Skipped},
     options::{EntryRule, Field, Options},
 };
 
@@ -26,6 +28,7 @@ pub(crate) fn bounded(mut entry: MappedEntry) -> Result<MappedEntry, Skipped> {
     }
     cut(&mut entry.display_name);
     few(&mut entry.addresses, MAX_ADDRESSES);
+    entry.proxy_addresses.retain(|address, _| entry.addresses.contains(address));
     match &mut entry.kind {
         MappedKind::User(user) => {
             cut(&mut user.account_name);
@@ -120,6 +123,23 @@ pub(crate) fn addresses(entry: &Entry, options: &Options) -> Vec<String> {
     found
 }
 
+/// Returns the kind of each address that has an `SMTP:` or `smtp:` prefix. If an address is listed with both, `SMTP:` counts.
+pub(crate) fn proxy_addresses(entry: &Entry, options: &Options) -> BTreeMap<String, AddressKind> {
+    let mut found: BTreeMap<String, AddressKind> = BTreeMap::new();
+    for value in all(entry, options, Field::Addresses) {
+        let (kind, address) = match value.split_once(':') {
+            Some(("SMTP", address)) => (AddressKind::Primary, address),
+            Some((prefix, address)) if prefix.eq_ignore_ascii_case("smtp") => {
+                (AddressKind::Secondary, address)
+            }
+            _ => continue,
+        };
+        let strongest = found.entry(address.trim().to_lowercase()).or_default();
+        *strongest = (*strongest).max(kind);
+    }
+    found
+}
+
 /// What the address book shows, without photo.
 pub(crate) fn person(entry: &Entry, options: &Options) -> Person {
     let field = |field| text(entry, options, field).to_owned();
@@ -189,6 +209,7 @@ mod tests {
             dn: "CN=Anna".into(),
             display_name: format!("a{long}"),
             addresses: vec![format!("{long}@ad.test"), "anna@ad.test".into()],
+            proxy_addresses: BTreeMap::new(),
             kind: MappedKind::User(user),
             mail: MailFacts::default(),
             changed: None,

@@ -1,7 +1,9 @@
 //! What an entry of a directory is for Posthouse, whatever kind of directory it comes from.
 
+use std::collections::BTreeMap;
+
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Person, ResourceInfo};
+use posthouse_directory::{Person, ResourceInfo, Sid};
 use serde::{Deserialize, Serialize};
 
 pub use crate::mail_facts::{ForwardedTo, MailFacts, Mailbox};
@@ -19,12 +21,26 @@ pub struct MappedEntry {
     pub display_name: String,
     /// Addresses, the one to show first.
     pub addresses: Vec<String>,
+    /// The kind of each address that has an `SMTP:` or `smtp:` prefix. All other addresses are [`AddressKind::Plain`].
+    pub proxy_addresses: BTreeMap<String, AddressKind>,
     /// What else the directory says of its mail.
     pub mail: MailFacts,
     /// When it was changed last, as the controller says.
     pub changed: Option<Timestamp>,
     /// All keys that it shows, where a directory has several.
     pub keys: Vec<Vec<u8>>,
+}
+
+/// How an entry lists an address, in ascending order of precedence.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum AddressKind {
+    /// The address has no prefix, as in `mail`.
+    #[default]
+    Plain,
+    /// The address is a secondary proxy address (`smtp:`).
+    Secondary,
+    /// The address is the primary proxy address (`SMTP:`).
+    Primary,
 }
 
 /// What an entry is told by, read from the packed form of a [`MappedEntry`] without taking all of it out.
@@ -104,6 +120,8 @@ pub struct Users {
     pub expires: Option<Timestamp>,
     /// Person, without photo.
     pub person: Person,
+    /// The `objectSid`, which only Active Directory provides.
+    pub sid: Option<Sid>,
 }
 
 /// Why an entry is not mapped.

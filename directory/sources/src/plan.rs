@@ -1,6 +1,7 @@
 //! From what a source says to what changes here. Pure: no IO, no clock, no randomness of its own.
 
 mod mail;
+mod precedence;
 
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
@@ -15,6 +16,7 @@ use posthouse_directory::{
 
 pub use mail::MailChange;
 use mail::Named;
+use precedence::Precedence;
 
 use crate::{
     dn,
@@ -59,6 +61,8 @@ pub struct Mapping {
     pub proven_gone: HashSet<Vec<u8>>,
     /// Names of all mail domains of ours.
     pub mail_domains: BTreeSet<String>,
+    /// The main name of the domain for each domain alias.
+    pub domain_aliases: HashMap<String, String>,
     /// Store of new users; `None`: the directory chooses.
     pub store: Option<StoreId>,
     /// [`posthouse_directory::SourceSpec::removal_threshold_percent`].
@@ -137,6 +141,9 @@ pub struct Plan {
     pub withheld: Option<Withheld>,
     /// Keys of those, if they are so few that it would be believed if each is looked for in vain.
     pub doubtful: Vec<Vec<u8>>,
+    /// Accounts that compete for an address with an account of this plan but were not read. The caller must read them and plan
+    /// again.
+    pub(crate) rivals: Vec<Listed>,
     /// For the administrator.
     pub warnings: Vec<String>,
 }
@@ -181,10 +188,11 @@ pub fn plan(
     }
     let people = Names::of(mapping, previous, &renewed, &entries);
     let wanted = Wanted { mapping, ids: &ids, people: &people, members: &members };
+    let precedence = Precedence::of(mapping, &reading.entries, &entries);
     let mut foreign = 0;
     let (mut turned, mut turned_off) = (Vec::new(), Vec::new());
     for Found { at, head } in &entries {
-        let (Some(id), Some(entry)) = (ids.get(head.key), reading.entries.get(*at)) else {
+        let (Some(id), Some(mut entry)) = (ids.get(head.key), reading.entries.get(*at)) else {
             continue;
         };
         let before = known.get(head.key).and_then(|known| known.account());
@@ -197,7 +205,19 @@ pub fn plan(
             continue;
         }
         let collided = previous.collided.contains_key(id);
+        let outranked = precedence.outranked(&entry);
+        // The account name may be derived from an address; an outranked address is the last choice for that.
+        entry.addresses.sort_by_key(|address| outranked.contains(address));
         let mut account = wanted.account(*id, &entry, before.as_ref());
+        foreign += entry.addresses.len().saturating_sub(account.addresses.len());
+        account.addresses.retain(|address| !outranked.contains(address));
+        if !outranked.is_empty() {
+            plan.warnings.push(format!(
+                "{} does not receive mail for {}, because another entry has a proxy address that takes precedence",
+                entry.dn,
+                outranked.join(", ")
+            ));
+        }
         if let Some(before) = before.as_ref().filter(|before| {
             previous.is_decided(before.id, &before.state) || mapping.is_older(&entry, before)
         }) {
@@ -206,6 +226,11 @@ pub fn plan(
         if mapping.mail_facts {
             let named = Named { ids: &ids, members: &members };
             let (said, complete) = named.said(&entry.mail);
+            let sid = match &entry.kind {
+                MappedKind::User(user) => user.sid.clone(),
+                _ => None,
+            };
+            let said = FromSource { sid, outranked, ..said };
             if !complete {
                 plan.incomplete.push(head.key.to_vec());
             }
@@ -220,7 +245,6 @@ pub fn plan(
                 plan.mail.push(MailChange { account: *id, said, published, largest_message });
             }
         }
-        foreign += entry.addresses.len().saturating_sub(account.addresses.len());
         plan.mapped.push(*id);
         let kept = previous.kept.get(id).map(Vec::as_slice).unwrap_or_default();
         if before.is_none_or(|before| collided || !same(&before, &account, kept))
@@ -237,6 +261,9 @@ pub fn plan(
     warn_of_turned(&turned, &mut plan);
     removals(mapping, previous, reading, (present.as_ref(), &renewed), &entries, &mut plan);
     plan.disables.extend(turned_off.into_iter().map(|id| (id, DISABLED_THERE.to_owned())));
+    if mapping.mail_facts && !reading.whole {
+        plan.rivals = precedence::rivals(mapping, previous, (&reading.entries, &entries), &plan);
+    }
     plan
 }
 

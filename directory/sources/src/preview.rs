@@ -226,6 +226,7 @@ pub(crate) fn planned(
         chosen: if all { None } else { options.chosen() },
         proven_gone: Default::default(),
         mail_domains: [mail_domain.to_lowercase()].into(),
+        domain_aliases: Default::default(),
         store: None,
         removal_threshold_percent: spec.removal_threshold_percent,
         removals_confirmed: false,

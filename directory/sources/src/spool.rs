@@ -125,6 +125,7 @@ mod tests {
             kind,
             display_name: "Anna".into(),
             addresses: vec!["anna@x.test".into()],
+            proxy_addresses: Default::default(),
             mail: MailFacts { hidden: true, ..MailFacts::default() },
             changed: None,
             keys: Vec::new(),

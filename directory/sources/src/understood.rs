@@ -54,7 +54,7 @@ pub(crate) fn understood(
     tell(
         &mut told,
         &twice,
-        "addresses are given to two entries: the first one that is mapped has the mail",
+        "addresses are listed by two entries (SMTP: takes precedence over smtp:, and smtp: over mail; otherwise the first entry wins)",
     );
     tell(&mut told, &names, "login names are addresses of others, who have the mail");
     let mut all: Vec<_> =
@@ -111,6 +111,7 @@ mod tests {
             kind: MappedKind::User(Users { account_name: name.into(), ..Users::default() }),
             display_name: name.into(),
             addresses: addresses.iter().map(|a| (*a).to_owned()).collect(),
+            proxy_addresses: Default::default(),
             mail,
             changed: None,
             keys: Vec::new(),

@@ -9,6 +9,8 @@ use crate::options::Options;
 
 /// Form of the watermark; another one means reading everything again.
 const VERSION: u8 = 3;
+/// The revision of the mapping rules. Raise it when existing accounts must be read again, for example to store a new attribute.
+const MAPPING_REVISION: u8 = 1;
 /// Other controllers that are remembered.
 const MAX_OTHERS: usize = 8;
 
@@ -133,6 +135,7 @@ pub(crate) fn scope_of(spec: &SourceSpec, options: &Options) -> u64 {
     if !mapping.is_empty() {
         mapping.as_bytes().hash(&mut hasher);
     }
+    hasher.write_u8(MAPPING_REVISION);
     hasher.finish()
 }
 

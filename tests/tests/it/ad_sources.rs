@@ -323,10 +323,35 @@ fn changes_of_people_and_groups_arrive_one_by_one() {
         assert_eq!(alice.user().map(|u| u.person.mobile.as_str()), Some("+49 1"));
         assert_eq!(office.directory.photo(alice.id).await?, None);
 
+        the_kind_of_address_takes_precedence(&office).await?;
+
         let quiet = office.sync().await?;
         assert_eq!((quiet.changed, quiet.disabled), (0, 0));
         Ok(())
     });
+}
+
+/// `SMTP:` takes precedence over `smtp:`, `smtp:` over `mail`, and `mail` over the login name, across incremental syncs.
+async fn the_kind_of_address_takes_precedence(office: &Office) -> Result<()> {
+    let add =
+        |user: &str, attributes| AdminOp::AddUser { name: name(user), password: None, attributes };
+    let set = |user: &str, attributes| AdminOp::Modify { name: name(user), attributes };
+    let proxies = |addresses: &[&str]| json!({ "proxyAddresses": addresses });
+    let stale = json!({ "mail": "boss@example.test", "proxyAddresses": "SMTP:stale@example.test" });
+    for (operations, owner) in [
+        (vec![add("boss", json!({})), add("stale", stale)], "stale"),
+        (vec![add("second", proxies(&["smtp:boss@example.test"]))], "second"),
+        (vec![add("chief", proxies(&["SMTP:boss@example.test"]))], "chief"),
+        (vec![set("stale", json!({ "title": "Clerk" }))], "chief"),
+        (vec![set("chief", proxies(&["SMTP:chief@example.test"]))], "second"),
+        (vec![AdminOp::Delete { name: name("second") }], "stale"),
+    ] {
+        let status = office.admin(&operations).await?;
+        ensure!(!status.full, "{status:?}");
+        let targets = office.directory.resolve("boss@example.test").targets;
+        assert_eq!(targets, [Target::Mailbox(office.user(owner)?.id)], "{operations:?}");
+    }
+    Ok(())
 }
 
 #[test]

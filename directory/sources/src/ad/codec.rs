@@ -1,6 +1,7 @@
 //! Entries of an Active Directory → what Posthouse knows of them.
 
 use posthouse_cluster::Timestamp;
+use posthouse_directory::Sid;
 
 use super::{Entry, split_extended_dn};
 use crate::{
@@ -35,6 +36,7 @@ pub fn map(entry: &Entry, options: &Options) -> Result<MappedEntry, Skipped> {
             disabled: codec::is(entry, options, Field::Disabled),
             expires: expiry(entry, &options.attributes(Field::Expires)),
             person: codec::person(entry, options),
+            sid: entry.bytes("objectsid").and_then(Sid::from_bytes),
             ..Users::default()
         })
     } else {
@@ -46,6 +48,7 @@ pub fn map(entry: &Entry, options: &Options) -> Result<MappedEntry, Skipped> {
         dn: entry.dn.clone(),
         display_name: display_name.to_owned(),
         addresses: codec::addresses(entry, options),
+        proxy_addresses: codec::proxy_addresses(entry, options),
         kind,
         mail: MailFacts::of_exchange(entry, options, has_class("group")),
         changed: generalized_time(entry.text("whenchanged")).map(Timestamp),

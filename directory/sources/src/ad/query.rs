@@ -7,6 +7,7 @@ use crate::SourceError;
 /// Attributes that are mapped, besides photos.
 pub(crate) const ATTRIBUTES: &[&str] = &[
     "objectGUID",
+    "objectSid",
     "objectClass",
     "sAMAccountName",
     "userPrincipalName",

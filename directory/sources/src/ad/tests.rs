@@ -66,6 +66,15 @@ fn addresses_come_primary_first_and_each_once() {
 }
 
 #[test]
+fn proxy_addresses_keep_their_kind() {
+    use crate::mapped::AddressKind::{Primary, Secondary};
+    let proxies = ["SMTP:A@x.test", "smtp:a@x.test", "smtp:b@x.test", "SIP:c@x.test"];
+    let mapped = user(&[("mail", &["c@x.test"]), ("proxyAddresses", &proxies)]);
+    let expected = [("a@x.test".to_owned(), Primary), ("b@x.test".to_owned(), Secondary)];
+    assert_eq!(mapped.proxy_addresses, std::collections::BTreeMap::from(expected));
+}
+
+#[test]
 fn disabled_and_expiring_accounts_are_told() {
     for (control, disabled) in
         [("512", false), ("514", true), ("66050", true), ("", false), ("x", false)]

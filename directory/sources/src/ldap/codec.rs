@@ -60,6 +60,7 @@ pub(super) fn map(
         dn: entry.dn.clone(),
         display_name: shown.to_owned(),
         addresses: codec::addresses(entry, options),
+        proxy_addresses: codec::proxy_addresses(entry, options),
         kind,
         mail: MailFacts::of(entry, options, by_name),
         changed: generalized_time(entry.text("modifytimestamp")).map(Timestamp),
@@ -85,6 +86,7 @@ fn user(entry: &Entry, options: &Options, name: &str) -> Users {
         disabled: codec::is(entry, options, Field::Disabled),
         expires: expiry(entry, &options.attributes(Field::Expires)),
         person: codec::person(entry, options),
+        sid: None,
     }
 }
 

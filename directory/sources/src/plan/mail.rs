@@ -56,7 +56,10 @@ impl Named<'_> {
         };
         let forward = to.map(|to| Forward { to, copy: facts.copy });
         let nickname = facts.nickname.clone();
-        (FromSource { hidden: facts.hidden, nickname, writers, forward, delegates }, complete)
+        let hidden = facts.hidden;
+        let said =
+            FromSource { hidden, nickname, writers, forward, delegates, ..FromSource::default() };
+        (said, complete)
     }
 
     fn id(&self, member: &Member) -> Option<AccountId> {

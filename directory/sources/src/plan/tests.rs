@@ -2,7 +2,7 @@ use posthouse_directory::{Person, Rights};
 use uuid::Uuid;
 
 use super::*;
-use crate::mapped::MailFacts;
+use crate::mapped::{AddressKind, MailFacts};
 
 const DAY: u64 = 86_400_000;
 const NOW: Timestamp = Timestamp(100 * DAY);
@@ -17,6 +17,7 @@ fn mapping() -> Mapping {
         chosen: None,
         proven_gone: HashSet::new(),
         mail_domains: ["example.test".to_owned()].into(),
+        domain_aliases: HashMap::new(),
         store: Some(StoreId(7)),
         removal_threshold_percent: 10,
         removals_confirmed: false,
@@ -36,6 +37,7 @@ fn user(number: u8, name: &str) -> MappedEntry {
         dn: format!("CN={name},DC=x"),
         display_name: name.to_uppercase(),
         addresses: Vec::new(),
+        proxy_addresses: Default::default(),
         kind: MappedKind::User(Users {
             account_name: name.into(),
             principal_name: format!("{name}@ad.example.test"),
@@ -60,6 +62,7 @@ fn group(number: u8, name: &str, members: &[u8]) -> MappedEntry {
         dn: format!("CN={name},DC=x"),
         display_name: name.into(),
         addresses: Vec::new(),
+        proxy_addresses: Default::default(),
         kind: MappedKind::Group {
             name: name.into(),
             members: members.iter().map(|m| Member::Key(key(*m))).collect(),
@@ -738,4 +741,81 @@ fn a_successor_of_the_same_name_does_not_get_the_mailbox() {
     let id = previous.accounts[0].id();
     let successor = run(&of_ldap(), &previous, &full(vec![anna("1000")]));
     assert!(!successor.changed.contains(&id) && successor.withheld.is_some(), "{successor:?}");
+}
+
+const BOSS: &str = "boss@example.test";
+
+fn listing(mut entry: MappedEntry, address: &str, kind: AddressKind) -> MappedEntry {
+    entry.addresses.push(address.to_owned());
+    if kind != AddressKind::Plain {
+        entry.proxy_addresses.insert(address.to_owned(), kind);
+    }
+    entry
+}
+
+#[test]
+fn the_kind_of_an_address_decides_in_any_order() {
+    use AddressKind::{Plain, Primary, Secondary};
+    let mut mapping = mapping();
+    mapping.mail_domains.insert("alias.test".into());
+    mapping.domain_aliases.insert("alias.test".into(), "example.test".into());
+    for (weak, strong) in [(Plain, Secondary), (Plain, Primary), (Secondary, Primary)] {
+        for spelling in [BOSS, "boss@alias.test"] {
+            let stale = listing(user(1, "stale"), spelling, weak);
+            let chief = listing(user(2, "chief"), BOSS, strong);
+            for entries in [vec![stale.clone(), chief.clone()], vec![chief, stale]] {
+                let plan = run(&mapping, &Previous::default(), &full(entries));
+                assert_eq!(named(&plan, "chief").addresses, [BOSS]);
+                assert!(named(&plan, "stale").addresses.is_empty(), "{weak:?} {strong:?}");
+                assert!(plan.warnings[0].contains("CN=stale"), "{:?}", plan.warnings);
+            }
+        }
+    }
+    // The state machine decides these cases, so the plan must keep the address.
+    let disabled = change(user(2, "chief"), |user| user.disabled = true);
+    for (other, kind) in
+        [(user(2, "chief"), Secondary), (disabled, Primary), (group(2, "board", &[]), Primary)]
+    {
+        let entries = vec![listing(user(1, "stale"), BOSS, Secondary), listing(other, BOSS, kind)];
+        let plan = run(&mapping, &Previous::default(), &full(entries));
+        assert_eq!(named(&plan, "stale").addresses, [BOSS]);
+    }
+}
+
+#[test]
+fn an_incremental_sync_asks_for_the_accounts_that_compete_for_an_address() {
+    let stale = || listing(user(1, "stale"), BOSS, AddressKind::Plain);
+    let chief = || listing(user(2, "chief"), BOSS, AddressKind::Primary);
+    let planned = |previous: &Previous, reading: &Reading| {
+        plan(&mapping(), previous, reading, &mut || AccountId(posthouse_directory::fresh_id()))
+    };
+    let after = |entries| {
+        let plan = planned(&Previous::default(), &full(entries));
+        let pack = |account: Account| PersonEntry::new(account.clone(), &account.addresses);
+        Previous {
+            accounts: plan.changed.iter().map(pack).collect(),
+            said: plan.mail.into_iter().map(|mail| (mail.account, mail.said)).collect(),
+            ..Previous::default()
+        }
+    };
+    let rivals = |previous: &Previous, reading| -> Vec<Vec<u8>> {
+        planned(previous, &reading).rivals.into_iter().map(|rival| rival.key).collect()
+    };
+    assert_eq!(rivals(&after(vec![stale()]), changes(vec![chief()])), [key(1)]);
+    assert_eq!(rivals(&after(vec![chief()]), changes(vec![stale()])), [key(2)]);
+    let both = after(vec![stale(), chief(), user(3, "carl")]);
+    assert_eq!(rivals(&both, changes(vec![user(2, "chief")])), [key(1)], "the address is free");
+    assert_eq!(rivals(&both, Reading { deleted: vec![key(2)], ..Reading::default() }), [key(1)]);
+    assert!(rivals(&both, changes(vec![user(3, "carl")])).is_empty());
+    assert!(rivals(&both, changes(vec![stale(), chief()])).is_empty());
+}
+
+#[test]
+fn an_unchanged_account_gets_its_missing_sid() {
+    let sid = posthouse_directory::Sid::from_bytes(b"\x01\x01\0\0\0\0\0\x05\x07\0\0\0");
+    let previous = known(vec![user(1, "anna")]);
+    let reading = changes(vec![change(user(1, "anna"), |user| user.sid = sid.clone())]);
+    let plan = plan(&mapping(), &previous, &reading, &mut AccountId::default);
+    assert!(plan.changed.is_empty() && sid.is_some());
+    assert_eq!(plan.mail[0].said.sid, sid);
 }

@@ -89,6 +89,18 @@ impl Inner {
                 plan = self.plan(&mapping, spec, &reading);
             }
         }
+        // A rival may have rivals of its own for its other addresses. Each account is requested once, so the loop ends.
+        let mut requested = HashSet::new();
+        loop {
+            let mut rivals = std::mem::take(&mut plan.rivals);
+            rivals.retain(|rival| requested.insert(rival.key.clone()));
+            if rivals.is_empty() {
+                break;
+            }
+            merge(&mut reading, reader.some(&rivals).await?);
+            reading.unread.append(&mut rivals);
+            plan = self.plan(&mapping, spec, &reading);
+        }
         warnings.extend(reader.elsewhere());
         warnings.append(&mut plan.warnings);
         warnings.truncate(MAX_WARNINGS);
@@ -187,6 +199,10 @@ impl Inner {
             chosen: options.chosen(),
             proven_gone: HashSet::new(),
             mail_domains: names.collect(),
+            domain_aliases: domains
+                .iter()
+                .flat_map(|d| d.aliases.iter().map(|alias| (alias.clone(), d.name.clone())))
+                .collect(),
             store: None,
             removal_threshold_percent: spec.removal_threshold_percent,
             removals_confirmed: memory.removals_confirmed,
@@ -358,11 +374,11 @@ async fn gather(
     Ok((reading, entries.warnings))
 }
 
-fn merge(reading: &mut Reading, groups: Entries) {
+fn merge(reading: &mut Reading, more: Entries) {
     let have: HashSet<Vec<u8>> = reading.entries.iter().map(|entry| entry.key).collect();
-    for group in groups.mapped.drain().filter(|group| !have.contains(&group.key)) {
+    for entry in more.mapped.drain().filter(|entry| !have.contains(&entry.key)) {
         // one that is too large to be packed never got so far
-        let _ = reading.entries.push(&group);
+        let _ = reading.entries.push(&entry);
     }
 }
 
