@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{
     Account, AccountId, Actor, Change, ChangeError, ChangeRefusal, DomainId, Kind,
-    Origin as AccountOrigin, PasswordVerifier, Rights, SETTINGS, SourceId, SourceSpec, Space,
+    Origin as AccountOrigin, PasswordVerifier, Rights, SETTINGS, Sid, SourceId, SourceSpec, Space,
     State, Update, User, fresh_id, key,
 };
 use tokio::sync::broadcast;
@@ -40,6 +40,7 @@ pub(crate) struct Fake {
     pub(crate) groups: Mutex<HashMap<AccountId, Vec<AccountId>>>,
     pub(crate) disabled_groups: Mutex<HashMap<AccountId, Vec<AccountId>>>,
     pub(crate) delegates: Mutex<HashMap<AccountId, Vec<AccountId>>>,
+    pub(crate) sids: Mutex<HashMap<AccountId, Sid>>,
     pub(crate) sources: Mutex<Vec<Arc<SourceSpec>>>,
     pub(crate) writes: Mutex<usize>,
     pub(crate) audit: Mutex<Vec<String>>,
@@ -47,6 +48,8 @@ pub(crate) struct Fake {
     down: AtomicBool,
     /// Changes are never answered.
     silent: AtomicBool,
+    /// Changes are refused because the disk is full.
+    pub(crate) disk_full: AtomicBool,
     /// There is no other node.
     pub(crate) alone: AtomicBool,
     updates: broadcast::Sender<Update>,
@@ -74,10 +77,12 @@ impl Fake {
             groups: Mutex::default(),
             disabled_groups: Mutex::default(),
             delegates: Mutex::default(),
+            sids: Mutex::default(),
             sources: Mutex::default(),
             writes: Mutex::default(),
             audit: Mutex::default(),
             down: AtomicBool::new(false),
+            disk_full: AtomicBool::new(false),
             alone: AtomicBool::new(false),
             silent: AtomicBool::new(false),
             updates: broadcast::channel(16).0,
@@ -184,6 +189,15 @@ impl People for Fake {
         self.accounts.lock().iter().find(has).cloned()
     }
 
+    fn with_sid(&self, sid: &Sid) -> Vec<Arc<Account>> {
+        let sids = self.sids.lock();
+        sids.iter().filter(|(_, own)| *own == sid).filter_map(|(id, _)| self.account(*id)).collect()
+    }
+
+    fn sid_of(&self, id: AccountId) -> Option<Sid> {
+        self.sids.lock().get(&id).cloned()
+    }
+
     fn account(&self, id: AccountId) -> Option<Arc<Account>> {
         self.accounts.lock().iter().find(|account| account.id == id).cloned()
     }
@@ -285,6 +299,9 @@ impl People for Fake {
         if self.down.load(SeqCst) {
             return Box::pin(async { Err(ChangeError::NoMajority(String::new())) });
         }
+        if self.disk_full.load(SeqCst) {
+            return Box::pin(async { Err(ChangeError::DiskFull) });
+        }
         if self.is_taken(&change) {
             return Box::pin(async { Err(ChangeRefusal::Exists.into()) });
         }
@@ -339,6 +356,15 @@ async fn open(
         AuthOptions { folder: folder.path().to_owned(), host: "mail.example.test".to_owned() };
     let tuning = Tuning { cost: Cost { memory_kib, passes: 1 }, floor };
     (Authenticator::over(fake, options, tuning).await.unwrap(), folder)
+}
+
+/// Returns the SID `S-1-5-21-<rid>` in binary format.
+pub(crate) fn binary_sid(rid: u8) -> Vec<u8> {
+    vec![1, 2, 0, 0, 0, 0, 0, 5, 21, 0, 0, 0, rid, 0, 0, 0]
+}
+
+pub(crate) fn sid(rid: u8) -> Sid {
+    Sid::from_bytes(&binary_sid(rid)).expect("a valid SID")
 }
 
 pub(crate) fn user(name: &str, password: Option<PasswordVerifier>) -> Account {

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, ChangeError, Directory, Rights, SourceSpec, Space, Update,
+    Account, AccountId, Actor, Change, ChangeError, Directory, Rights, Sid, SourceSpec, Space,
+    Update,
 };
 use tokio::sync::broadcast;
 
@@ -14,6 +15,10 @@ const DOCUMENTS: u32 = 4;
 pub(crate) trait People: Send + Sync + 'static {
     fn login(&self, name: &str) -> Option<Arc<Account>>;
     fn principal(&self, principal: &str) -> Option<Arc<Account>>;
+    /// Returns the accounts that have this SID.
+    fn with_sid(&self, sid: &Sid) -> Vec<Arc<Account>>;
+    /// Returns the SID of an account, if a sync has stored one.
+    fn sid_of(&self, id: AccountId) -> Option<Sid>;
     fn account(&self, id: AccountId) -> Option<Arc<Account>>;
     /// The user who is called so in a domain, though the address may be somebody else's.
     fn called(&self, name: &str, host: &str) -> Option<Arc<Account>>;
@@ -59,6 +64,14 @@ impl People for Directory {
 
     fn principal(&self, principal: &str) -> Option<Arc<Account>> {
         self.principal(principal)
+    }
+
+    fn with_sid(&self, sid: &Sid) -> Vec<Arc<Account>> {
+        self.with_sid(sid)
+    }
+
+    fn sid_of(&self, id: AccountId) -> Option<Sid> {
+        self.from_source(id).sid
     }
 
     fn account(&self, id: AccountId) -> Option<Arc<Account>> {

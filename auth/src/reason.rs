@@ -100,6 +100,12 @@ pub enum Reason {
     /// Anything else that Kerberos says.
     #[error("{0}")]
     Kerberos(String),
+    /// The name (first field) belongs to an account here, but the authenticated SID (second field) is not that account's.
+    #[error("{0} was authenticated as {1}, which is not the SID of the account with that name")]
+    SidMismatch(String, String),
+    /// The ticket of an Active Directory user has no verified PAC with a SID.
+    #[error("the ticket of {0} has no verified PAC")]
+    NoPac(String),
 }
 
 impl Reason {
@@ -162,6 +168,8 @@ impl Reason {
             Self::Ntlm(refusal) => refusal.label(),
             Self::Directory(refusal) => refusal.label(),
             Self::Kerberos(_) => "kerberos",
+            Self::SidMismatch(..) => "sid_mismatch",
+            Self::NoPac(_) => "no_pac",
         }
     }
 

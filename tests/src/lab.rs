@@ -235,6 +235,23 @@ impl AdLab {
         Ok(())
     }
 
+    /// Replaces an attribute directly in the controller's database. The write bypasses the uniqueness checks and changes no update
+    /// sequence number, so an incremental sync does not see it.
+    pub async fn force_attribute(&self, dn: &str, attribute: &str, value: &str) -> Result<()> {
+        const SCRIPT: &str = "
+import ldb, sys
+base, dn, attribute, value = sys.argv[1:]
+file = ldb.Ldb(f'/var/lib/samba/private/sam.ldb.d/{base.upper()}.ldb')
+change = ldb.Message(ldb.Dn(file, dn))
+change[attribute] = ldb.MessageElement([value], ldb.FLAG_MOD_REPLACE, attribute)
+file.modify(change)
+";
+        let mut python = self.exec("dc1", "/usr/bin/python3");
+        python.args(["-c", SCRIPT, &self.base_dn, dn, attribute, value]);
+        feed(python, b"").await?;
+        Ok(())
+    }
+
     /// Ends the controller: its addresses answer with resets.
     pub async fn dc_stop(&self) -> Result<()> {
         self.holder.script("dc-stop", &[]).await

@@ -223,34 +223,68 @@ fn respond(asked: &Frame<'_>, results: &[u8], seal: &mut Option<Seal>) -> Option
     Some(messages)
 }
 
+/// The RID of Alice in [`validation`].
+pub(crate) const ALICE_RID: u32 = 1104;
+/// The RID of the only extra SID.
+pub(crate) const EXTRA_RID: u32 = 2208;
+
+/// Returns the SID `S-1-5-21-7-<rid>` in binary format.
+pub(crate) fn sid(rid: u32) -> Vec<u8> {
+    [&[1, 3, 0, 0, 0, 0, 0, 5, 21, 0, 0, 0, 7, 0, 0, 0][..], &rid.to_le_bytes()].concat()
+}
+
 /// Alice of EXAMPLE, who is in so many groups.
 pub(crate) fn validation(groups: usize) -> Vec<u8> {
-    let texts = ["alice", "Alice Liddell", "", "", "", ""].map(wide);
-    let [server, domain] = ["DC1", "EXAMPLE"].map(wide);
     let mut writer = Writer::default();
     writer.u16(6);
+    user_info(&mut writer, ALICE_RID, groups, 12 * 8);
+    for value in [1, 0, 0] {
+        writer.u32(value);
+    }
+    writer.finish()
+}
+
+/// Returns the `KERB_VALIDATION_INFO` buffer of a PAC.
+pub(crate) fn logon_info(rid: u32, groups: usize) -> Vec<u8> {
+    let mut writer = Writer::default();
+    writer.raw(&[1, 0x10, 8, 0, 0xcc, 0xcc, 0xcc, 0xcc]);
+    writer.raw(&[0; 8]);
+    user_info(&mut writer, rid, groups, 12);
+    writer.finish()
+}
+
+fn user_info(writer: &mut Writer, rid: u32, groups: usize, trailer: usize) {
+    let texts = ["alice", "Alice Liddell", "", "", "", ""].map(wide);
+    let [server, domain] = ["DC1", "EXAMPLE"].map(wide);
     writer.pointer();
     writer.raw(&[0xff; 48]);
     texts.iter().for_each(|text| writer.head(text));
-    writer.raw(&[0; 12]);
-    writer.u32(groups as u32);
+    for value in [0, rid, 513, groups as u32] {
+        writer.u32(value);
+    }
     writer.pointer();
     writer.u32(0x120);
     writer.raw(&[0x5e; 16]);
     writer.head(&server);
     writer.head(&domain);
-    writer.u32(0);
+    writer.pointer();
     writer.raw(&[0; 8]);
     writer.u32(0x10);
-    writer.raw(&[0; 36]);
-    (0..12).for_each(|_| writer.head(&[]));
+    writer.raw(&[0; 28]);
+    writer.u32(1);
+    writer.pointer();
+    writer.raw(&vec![0; trailer]);
     texts.iter().for_each(|text| writer.tail(text, 2));
     writer.u32(groups as u32);
     writer.raw(&vec![1; groups * 8]);
     writer.tail(&server, 2);
     writer.tail(&domain, 2);
-    for value in [1, 0, 0] {
-        writer.u32(value);
-    }
-    writer.finish()
+    // The domain SID is followed by the array of extra SIDs.
+    writer.u32(2);
+    writer.raw(&[1, 2, 0, 0, 0, 0, 0, 5, 21, 0, 0, 0, 7, 0, 0, 0]);
+    writer.u32(1);
+    writer.pointer();
+    writer.u32(7);
+    writer.u32(3);
+    writer.raw(&sid(EXTRA_RID));
 }

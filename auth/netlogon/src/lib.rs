@@ -21,6 +21,7 @@ pub mod fuzz;
 mod handshake;
 mod messages;
 mod ndr;
+pub mod pac;
 mod pdu;
 mod resting;
 mod seal;

@@ -70,6 +70,9 @@ pub struct Validation {
     pub account_control: u32,
     /// The session base key of the response.
     pub session_key: Key,
+    /// The account's SID in binary format. It is absent in the answer of a node that runs an older release.
+    #[serde(default)]
+    pub sid: Option<Vec<u8>>,
 }
 
 /// `server` may be missing: then it is who is asked.
@@ -166,36 +169,68 @@ fn validation(answer: &[u8]) -> Option<Validation> {
     if reader.u16()? != SAM_INFO4 || !reader.pointer()? {
         return None;
     }
+    // The structure ends with twelve strings, most of them reserved.
+    user_info(&mut reader, 12 * 8)
+}
+
+/// Reads the fields that `NETLOGON_VALIDATION_SAM_INFO4` and the PAC's `KERB_VALIDATION_INFO` have in common. `trailer` is the size
+/// of the fixed fields that follow them.
+pub(crate) fn user_info(reader: &mut Reader<'_>, trailer: usize) -> Option<Validation> {
     // six times
     reader.take(48)?;
     let account = reader.head()?;
     let between: [_; 5] = read(|| reader.head())?;
-    // counts, the number of the user and of the group
-    reader.take(12)?;
+    // The logon count and the bad password count.
+    reader.take(4)?;
+    let (rid, _primary_group) = (reader.u32()?, reader.u32()?);
     let groups = usize::try_from(reader.u32()?).ok()?;
     let has_groups = reader.pointer()?;
     let user_flags = reader.u32()?;
     let session_key = Key::new(reader.array()?);
     let server = reader.head()?;
     let domain = reader.head()?;
-    let _sid = reader.pointer()?;
+    let has_domain_sid = reader.pointer()?;
     reader.take(8)?;
     let account_control = reader.u32()?;
-    // status and counts of failures, further groups, and names, most of them reserved
-    reader.take(36)?;
-    read::<_, 12>(|| reader.head())?;
+    // The status and counts of failures, and the number of extra SIDs.
+    reader.take(32)?;
+    let has_extra_sids = reader.pointer()?;
+    reader.take(trailer)?;
 
     let account = reader.text(account)?;
     for text in between {
-        reader.text(text)?;
+        reader.skip_text(text)?;
     }
     if has_groups {
         reader.u32()?;
         reader.take(groups.checked_mul(8)?)?;
     }
-    reader.text(server)?;
+    reader.skip_text(server)?;
     let domain = reader.text(domain)?;
-    Some(Validation { account, domain, user_flags, account_control, session_key })
+    let domain_sid = if has_domain_sid { Some(reader.sid()?) } else { None };
+    let sid = match (rid, domain_sid) {
+        // Without a RID, the first extra SID is that of the account (MS-PAC §2.5).
+        (0, _) if has_extra_sids => Some(first_extra_sid(reader)?),
+        (0, _) | (_, None) => None,
+        (rid, Some(domain_sid)) => Some(with_rid(domain_sid, rid)?),
+    };
+    Some(Validation { account, domain, user_flags, account_control, session_key, sid })
+}
+
+/// Reads an array of pointers to SIDs with their attributes, and returns the first SID.
+fn first_extra_sid(reader: &mut Reader<'_>) -> Option<Vec<u8>> {
+    let others = usize::try_from(reader.u32()?).ok()?.checked_sub(1)?;
+    let (present, _attributes) = (reader.pointer()?, reader.u32()?);
+    reader.take(others.checked_mul(8)?)?;
+    reader.sid().filter(|_| present).map(<[u8]>::to_vec)
+}
+
+/// Appends a relative identifier (RID) to the SID of a domain.
+fn with_rid(domain_sid: &[u8], rid: u32) -> Option<Vec<u8>> {
+    let mut sid = [domain_sid, &rid.to_le_bytes()].concat();
+    let count = sid.get_mut(1)?;
+    *count = count.checked_add(1)?;
+    Some(sid)
 }
 
 fn read<T: Copy, const N: usize>(mut next: impl FnMut() -> Option<T>) -> Option<[T; N]> {

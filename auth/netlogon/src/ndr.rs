@@ -137,6 +137,21 @@ impl<'a> Reader<'a> {
         Some(Head { length, present: self.pointer()? })
     }
 
+    /// Skips the text of a head without decoding it.
+    pub(crate) fn skip_text(&mut self, head: Head) -> Option<()> {
+        if head.present {
+            let (_room, _offset, count) = (self.u32()?, self.u32()?, self.u32()?);
+            self.take(usize::try_from(count).ok()?.checked_mul(2)?)?;
+        }
+        Some(())
+    }
+
+    /// Reads an `RPC_SID` (MS-DTYP §2.4.2.3) and returns the SID in binary format.
+    pub(crate) fn sid(&mut self) -> Option<&'a [u8]> {
+        let count = u8::try_from(self.u32()?).ok()?;
+        self.take(8 + 4 * usize::from(count)).filter(|sid| sid.get(1) == Some(&count))
+    }
+
     /// The text of a head; empty if there is none. `None` also if it is not UTF-16.
     pub(crate) fn text(&mut self, head: Head) -> Option<String> {
         if !head.present {

@@ -8,6 +8,8 @@ pub(crate) enum Cause {
     WrongPassword,
     UnknownUser,
     NotMapped,
+    SidMismatch,
+    NoPac,
     Disabled,
     Expired,
     PasswordExpired,
@@ -68,6 +70,8 @@ impl Cause {
         Self::WrongPassword,
         Self::UnknownUser,
         Self::NotMapped,
+        Self::SidMismatch,
+        Self::NoPac,
         Self::Disabled,
         Self::Expired,
         Self::PasswordExpired,
@@ -147,6 +151,14 @@ impl Cause {
             Self::NotMapped => (
                 "The ticket is good, but no user of ours is this principal.",
                 "Check that the user is within the source's search base and filter, and that the source was read since the user was made.",
+            ),
+            Self::SidMismatch => (
+                "The domain controller authenticated a different user than the account that has this name: the SIDs differ.",
+                "If the login name was reassigned, sync the source and have the user obtain a new ticket. Otherwise, look for a user whose userPrincipalName matches another user's sAMAccountName, and change one of the two.",
+            ),
+            Self::NoPac => (
+                "The ticket has no verified PAC, so the SID of the Active Directory user cannot be checked.",
+                "Have the user obtain a ticket with a PAC (kinit without --no-request-pac). If all users are affected, clear the NO_AUTH_DATA_REQUIRED flag (0x2000000) in userAccountControl of the account that holds the service principal names.",
             ),
             Self::Disabled => (
                 "The account is disabled.",
@@ -355,6 +367,8 @@ impl Cause {
             Reason::WrongPassword => Self::WrongPassword,
             Reason::UnknownUser => Self::UnknownUser,
             Reason::NotMapped(_) => Self::NotMapped,
+            Reason::SidMismatch(..) => Self::SidMismatch,
+            Reason::NoPac(_) => Self::NoPac,
             Reason::Disabled(_) => Self::Disabled,
             Reason::Expired => Self::Expired,
             Reason::PasswordExpired => Self::PasswordExpired,

@@ -75,6 +75,8 @@ fn every_reason_has_a_sentence_and_a_remedy() {
         Reason::WrongPassword,
         Reason::UnknownUser,
         Reason::NotMapped(text()),
+        Reason::SidMismatch(text(), text()),
+        Reason::NoPac(text()),
         Reason::Disabled(text()),
         Reason::Expired,
         Reason::PasswordExpired,

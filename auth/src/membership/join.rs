@@ -330,7 +330,8 @@ impl Membership {
         let work = self.auth.inner.kdc.run(move || {
             let acceptor = Acceptor::new(Keytab::parse(&keytab)?, &folder)?;
             let proven = kerberos::prove_password(&principal, &password, Arc::new(acceptor));
-            proven.map_err(|unproven| unproven.into_reason().to_string())
+            let principal = proven.map(|client| client.principal);
+            principal.map_err(|unproven| unproven.into_reason().to_string())
         });
         match tokio::time::timeout(TRY, work).await {
             Ok(Ok(outcome)) => outcome,

@@ -112,21 +112,21 @@ impl Kerberos {
                 (context, progress)
             })
             .await?;
-        let (last, principal) = match progress.map_err(|error| error.reason())? {
+        let (last, client) = match progress.map_err(|error| error.reason())? {
             Progress::More(token) => {
                 self.phase = Phase::Establish(context);
                 return Ok(Step::Challenge(token));
             }
-            Progress::Complete { last, principal } => (last, principal),
+            Progress::Complete { last, client } => (last, client),
         };
-        self.principal = principal;
+        self.principal.clone_from(&client.principal);
         if self.head.is_none() {
             return Err(malformed("no ticket was seen"));
         }
         let ap_req = self.ap_req.as_deref().and_then(Authenticator::parse);
         let authenticator = ap_req.ok_or_else(|| malformed("no authenticator was seen"))?;
         replays::remember(&self.inner.replays, authenticator.cipher).await?;
-        let account = principal::account(&*self.inner.people, &self.principal)?;
+        let account = principal::account(&*self.inner.people, &client)?;
         self.account = Some(account.clone());
         if self.mechanism != Mechanism::Gssapi {
             return Ok(Step::Done { identity: self.identity(account)?, last });

@@ -14,6 +14,7 @@ use crate::{
     Identity, Mechanism, Origin, Reason,
     decide::lockout::Subject,
     inner::{Failure, Inner},
+    people::People,
     prove::{
         ntlm::{
             Issued, Session, TargetNames, contains,
@@ -97,31 +98,30 @@ async fn check(
         None => None,
     };
     let Some(claimed) = account.clone() else { return Err(failed(Reason::UnknownUser)) };
-    let base = prove_response(inner, &claimed, &answer, origin).await.map_err(failed)?;
+    let (proven, base) = prove_response(inner, claimed, &answer, origin).await.map_err(failed)?;
     let session = answer.finish(&base).map_err(failed)?;
-    let identity = inner.admission.identity(claimed, Mechanism::Ntlm, origin).map_err(failed)?;
+    let identity = inner.admission.identity(proven, Mechanism::Ntlm, origin).map_err(failed)?;
     Ok(Proven { identity, session })
 }
 
-/// The session base key, once the response is known to be made with the account's password.
+/// Verifies the response for the claimed account. Returns the authenticated account and the session base key.
 async fn prove_response(
     inner: &Inner,
-    account: &Account,
+    account: Arc<Account>,
     answer: &Answer,
     origin: &Origin,
-) -> Result<Key, Reason> {
-    if inner.lockout.is_locked(Subject::Account(account.id), inner.now()) {
-        return Err(Reason::LockedOut("too many failures for this account".to_owned()));
-    }
+) -> Result<(Arc<Account>, Key), Reason> {
+    check_lockout(inner, &account)?;
     // Before anybody is asked: what is refused anyhow proves nothing to a guesser.
     inner.admission.allow_here(account.id, origin)?;
     match (&account.origin, &account.state) {
         (AccountOrigin::Local, _) => {
-            let hash = local::hash_of(inner, account);
+            let hash = local::hash_of(inner, &account);
             // Without a hash, one that nobody has is compared: it takes as long.
             let known = hash.is_some();
             let hash = hash.unwrap_or_else(|| Key::new(rand::rng().random()));
-            answer.verify(&hash).filter(|_| known).ok_or(Reason::WrongPassword)
+            let key = answer.verify(&hash).filter(|_| known).ok_or(Reason::WrongPassword)?;
+            Ok((account, key))
         }
         // Not worth a failure at the domain controller.
         (AccountOrigin::Mapped { .. }, State::Disabled(cause)) => {
@@ -135,15 +135,41 @@ async fn prove_response(
                 challenge: answer.challenge(),
                 nt_response: answer.nt_response.clone(),
             };
-            let verified = ask(inner, account, question, origin.address).await?;
-            let name = format!("{}\\{}", verified.domain, verified.account);
-            let found = inner.people.login(&name).filter(|found| found.id == account.id);
-            if found.is_none() {
-                return Err(Reason::NotMapped(escaped(&name)));
-            }
-            Ok(verified.session_key)
+            let verified = ask(inner, &account, question, origin.address).await?;
+            let proven = authenticated(&*inner.people, account, &verified)?;
+            check_lockout(inner, &proven)?;
+            Ok((proven, verified.session_key))
         }
     }
+}
+
+fn check_lockout(inner: &Inner, account: &Account) -> Result<(), Reason> {
+    if inner.lockout.is_locked(Subject::Account(account.id), inner.now()) {
+        return Err(Reason::LockedOut("too many failures for this account".to_owned()));
+    }
+    Ok(())
+}
+
+/// Returns the account of the user whom the domain controller has authenticated. It differs from the claimed account if the login
+/// name has been reassigned since the last sync. Names are compared only while one of the two SIDs is unknown.
+fn authenticated(
+    people: &dyn People,
+    claimed: Arc<Account>,
+    verified: &Verified,
+) -> Result<Arc<Account>, Reason> {
+    let name = format!("{}\\{}", verified.domain, verified.account);
+    if let Some(sid) = &verified.sid {
+        let preference =
+            |account: &Arc<Account>| (account.id == claimed.id, account.state == State::Enabled);
+        if let Some(account) = people.with_sid(sid).into_iter().max_by_key(preference) {
+            return Ok(account);
+        }
+        if people.sid_of(claimed.id).is_some() {
+            return Err(Reason::SidMismatch(escaped(&name), sid.to_string()));
+        }
+    }
+    let found = people.login(&name).filter(|found| found.id == claimed.id);
+    found.ok_or_else(|| Reason::NotMapped(escaped(&name)))
 }
 
 /// Asks the controller, which counts wrong answers: no more of them than of wrong passwords. Two answers made with one password are

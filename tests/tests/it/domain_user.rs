@@ -4,11 +4,16 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_tests::{
     clients::{Person, mapped, printed, wait_for},
+    company::{Wrong, newest_refusal, recipients, signs_on},
     lab::{self, AdLab, AdminOp},
     node::{NodeOptions, TestNode},
+    site::{Client, python},
+    wire::{Imap, Lines},
 };
+use serde_json::json;
 use tokio::process::Command;
 
 const HOST: &str = "mail.example.test";
@@ -138,5 +143,141 @@ fn a_clock_that_is_ten_minutes_off_is_named_as_the_cause() {
         let explained = explanation(&node, "last").await?;
         ensure!(explained.to_lowercase().contains("clock"), "{explained}");
         Ok(())
+    });
+}
+
+fn password_of(name: &str) -> String {
+    format!("Pass-2026-{}", name.chars().rev().collect::<String>())
+}
+
+fn new_user(name: &str, attributes: serde_json::Value) -> AdminOp {
+    AdminOp::AddUser { name: name.to_owned(), password: Some(password_of(name)), attributes }
+}
+
+/// Runs `kinit` without canonicalization, with the password of `owner`, and returns the credential cache.
+async fn kinit(lab: &AdLab, arguments: &[&str], owner: &str) -> Result<String> {
+    let ccache = format!("FILE:{}", lab.folder.join("cc").join(owner).display());
+    let mut kinit = lab.exec("mail", "kinit");
+    kinit.args(["-c", &ccache]).args(arguments);
+    let said = printed(&mut kinit, &format!("{}\n", password_of(owner))).await?;
+    ensure!(!said.contains("kinit:"), "{said}");
+    Ok(ccache)
+}
+
+/// Creates a folder in the user's mailbox by which [`imap_owner`] recognizes it.
+fn mark_mailbox(node: &TestNode, name: &str) -> Result<()> {
+    let signed_in = signs_on(node, &format!("EXAMPLE\\{name}"), &password_of(name))?;
+    signed_in.map_err(anyhow::Error::msg)?.ok(&format!("CREATE owner-{name}")).map(drop)
+}
+
+/// Authenticates to IMAP with a ticket. Returns the mark of the mailbox, or the code of the refusal.
+async fn imap_owner(lab: &AdLab, node: &TestNode, ccache: &str, sasl: &str) -> Result<String> {
+    let arguments: &[&str] = match sasl {
+        "GSSAPI" => &["krb5", "imap@mail.example.test", "--sasl", ""],
+        _ => &["spnego", "imap@mail.example.test"],
+    };
+    let mut client = Client::start(python(lab, ccache), arguments)?;
+    let mut imap = Imap(Lines::tls(node.port("imaps"), &node.ca())?);
+    imap.0.line()?;
+    imap.0.send(format!("a AUTHENTICATE {sasl}\r\n").as_bytes())?;
+    let mut line = imap.0.line()?;
+    let mut token = client.hear().await?;
+    while line.starts_with('+') {
+        imap.0.send(format!("{}\r\n", STANDARD.encode(&token)).as_bytes())?;
+        line = imap.0.line()?;
+        // With SPNEGO, the only challenge is the final token, and the response to it is empty.
+        token.clear();
+        if let Some(challenge) = line.strip_prefix('+').filter(|_| sasl == "GSSAPI") {
+            client.say(&STANDARD.decode(challenge.trim())?).await?;
+            token = client.hear().await?;
+        }
+    }
+    if line.starts_with("a NO") {
+        return newest_refusal(node);
+    }
+    ensure!(line.starts_with("a OK"), "{line}");
+    let folders = imap.ok("LIST \"\" owner-*")?.join("\n");
+    let (_, rest) = folders.split_once("owner-").with_context(|| folders.clone())?;
+    Ok(rest.chars().take_while(char::is_ascii_alphanumeric).collect())
+}
+
+/// Authenticates with HTTP Negotiate. Returns the user's address, or the code of the refusal.
+async fn web_user(node: &TestNode, ccache: &str) -> Result<String> {
+    let mut curl = Command::new("curl");
+    curl.env("KRB5CCNAME", ccache).args(["-sS", "--negotiate", "-u", ":", "--cacert"]);
+    curl.arg(node.ca()).arg(format!("https://{HOST}/api/v1/session/negotiate"));
+    let said = printed(&mut curl, "").await?;
+    let session: serde_json::Value = serde_json::from_str(&said).with_context(|| said.clone())?;
+    session["mail"].as_str().map_or_else(|| newest_refusal(node), |mail| Ok(mail.to_owned()))
+}
+
+#[test]
+fn a_ticket_opens_the_account_with_its_sid_and_not_the_one_with_its_name() {
+    lab::run(|lab| async move {
+        let upn = |name: &str| format!("{name}@{}", lab.dns_domain);
+        let boss = |proxy: &str| json!({ "mail": "boss@example.test", "proxyAddresses": proxy });
+        lab.admin(&[
+            new_user("wolf", json!({ "mail": "wanda@example.test" })),
+            new_user("vogel", json!({ "userPrincipalName": upn("berg") })),
+            new_user("vogel2", json!({})),
+            new_user("stale", boss("SMTP:stale@example.test")),
+            new_user("chief", boss("SMTP:boss@example.test")),
+        ])
+        .await?;
+        // Current domain controllers refuse to create this clash, but they keep an existing one.
+        let vogel2 = format!("CN=vogel2,OU=People,{}", lab.base_dn);
+        lab.force_attribute(&vogel2, "userPrincipalName", &upn("vogel")).await?;
+        let node = node(&lab, NodeOptions::default())?;
+        let sync = || node.json(["source", "sync", &lab.dns_domain]);
+        mapped(&node, "wolf").await?;
+        sync()?;
+        for name in ["wolf", "vogel", "vogel2"] {
+            mark_mailbox(&node, name)?;
+        }
+        let mut wrong = Wrong::default();
+        let boss = recipients(&node, "boss@example.test")?;
+        wrong.unless(boss == ["boss@example.test"], || format!("boss@ is delivered to {boss:?}"));
+        let mut expect = async |case: &str, ccache: &str, expected: [&str; 2]| -> Result<()> {
+            for sasl in ["GSSAPI", "GSS-SPNEGO"] {
+                let found = imap_owner(&lab, &node, ccache, sasl).await?;
+                wrong.unless(found == expected[0], || format!("{case}, {sasl}: {found}"));
+            }
+            let found = web_user(&node, ccache).await?;
+            wrong.unless(found == expected[1], || format!("{case}, Negotiate: {found}"));
+            Ok(())
+        };
+
+        // The first sign-in caches the service tickets, which outlive the rename.
+        let wanda = kinit(&lab, &["wolf"], "wolf").await?;
+        expect("before the rename", &wanda, ["wolf", "wanda@example.test"]).await?;
+        let rename =
+            |name: &str, to: &str| AdminOp::Rename { name: name.into(), new_name: to.into() };
+        let willi = new_user("willi", json!({ "mail": "willi@example.test" }));
+        lab.admin(&[rename("wolf", "wanda.fink"), willi]).await?;
+        sync()?;
+        mark_mailbox(&node, "willi")?;
+        lab.admin(&[rename("willi", "wolf")]).await?;
+        sync()?;
+        expect("reassigned name", &wanda, ["wolf", "wanda@example.test"]).await?;
+        let willi = kinit(&lab, &["wolf"], "willi").await?;
+        expect("new owner of the name", &willi, ["willi", "willi@example.test"]).await?;
+
+        // The KDC resolves `vogel` to the user who has that UPN.
+        let clash = kinit(&lab, &["vogel"], "vogel2").await?;
+        expect("UPN clash", &clash, ["vogel2", "vogel2@example.test"]).await?;
+        let clash = kinit(&lab, &["--no-request-pac", "vogel"], "vogel2").await?;
+        expect("UPN clash without a PAC", &clash, ["no-pac"; 2]).await?;
+        let clash = kinit(&lab, &["vogel"], "vogel2").await?;
+        let file = node.scratch().join("bind-password");
+        std::fs::write(&file, &lab.account("posthouse-read").password)?;
+        let (filter, file) = ("user_filter=(!(sAMAccountName=vogel2))", file.display().to_string());
+        node.json(["source", "set", &lab.dns_domain, filter, "--password-file", &file])?;
+        sync()?;
+        expect("UPN clash outside the filter", &clash, ["disabled"; 2]).await?;
+
+        node.json(["setting", "set", posthouse_directory::key::PASSWORD_BY_KERBEROS, "true"])?;
+        let refused = signs_on(&node, "EXAMPLE\\vogel", &password_of("vogel2"))?.is_err();
+        wrong.unless(refused, || "the password of vogel2 opens the mailbox of vogel".to_owned());
+        wrong.end()
     });
 }

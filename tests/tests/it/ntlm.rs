@@ -305,6 +305,21 @@ impl World {
         Ok(())
     }
 
+    /// A login name that the domain has reassigned does not open the previous owner's account before the next sync.
+    async fn a_reassigned_name_is_refused(&self) -> Result<()> {
+        // The built-in administrator has no account here, and no sync notices these writes.
+        let administrator = format!("CN=Administrator,CN=Users,{}", self.lab.base_dn);
+        for (dn, name) in [(&self.lab.account("dave").dn, "david"), (&administrator, "dave")] {
+            self.lab.force_attribute(dn, "sAMAccountName", name).await?;
+        }
+        let (service, port) = SERVICES[0];
+        let (user, password) = ("EXAMPLE\\dave", self.lab.admin_password.as_str());
+        let printed = self.client(&Attempt { service, port, user, password, more: &[] }).await?;
+        ensure!(printed.starts_with("REFUSED"), "the new dave opens the old account: {printed}");
+        ensure!(self.explained()?.contains("the SIDs differ"), "{}", self.explained()?);
+        Ok(())
+    }
+
     /// Tickets go on within SPNEGO while NTLM is on.
     async fn tickets_go_on(&self) -> Result<()> {
         let ccache = self.lab.kinit("alice").await?;
@@ -405,6 +420,7 @@ fn users_of_the_domain_and_local_ones_sign_on_by_ntlm_and_nobody_else_does() {
         world.set("auth.ntlm.networks", "10.77.0.0/24").await?;
         world.ready().await?;
         world.right_ones_get_in().await?;
+        world.a_reassigned_name_is_refused().await?;
         world.wrong_ones_do_not().await?;
         world.counts_once().await?;
         world.clients_in_use().await?;

@@ -2,14 +2,11 @@
 
 use std::{ffi::CString, path::Path, sync::Arc};
 
-use libgssapi::{
-    context::{SecurityContext, ServerCtx},
-    credential::Cred,
-    oid::GSS_MECH_KRB5,
-};
+use posthouse_directory::Sid;
+use posthouse_netlogon::pac;
 
 use crate::prove::{
-    kerberos::{GssError, sys},
+    kerberos::{GssError, principal::Client, sys},
     keytab::{Keytab, KeytabFile},
 };
 
@@ -18,7 +15,7 @@ const END_POINT: &[u8] = b"tls-server-end-point:";
 
 /// Our side of Kerberos: a keytab taken into use.
 pub(crate) struct Acceptor {
-    cred: Cred,
+    cred: sys::Credential,
     pub(crate) keytab: Keytab,
     /// The library reads the keytab at every ticket.
     pub(crate) file: KeytabFile,
@@ -31,7 +28,7 @@ impl Acceptor {
         let c = |text: String| CString::new(text).map_err(|e| e.to_string());
         let path = c(format!("FILE:{}", file.path().display()))?;
         let replays = c(format!("file2:{}", folder.join("replay.cache").display()))?;
-        let cred = sys::acquire_acceptor(&path, &replays).map_err(|e| e.to_string())?;
+        let cred = sys::Credential::acquire(&path, &replays).map_err(|e| e.to_string())?;
         Ok(Self { cred, keytab, file })
     }
 }
@@ -40,15 +37,15 @@ impl Acceptor {
 pub(crate) enum Progress {
     /// Send this, and wait for more.
     More(Vec<u8>),
-    /// The client is `principal`; send `last` if there is something.
-    Complete { last: Option<Vec<u8>>, principal: String },
+    /// The client is authenticated. If `last` is present, it must be sent to the client.
+    Complete { last: Option<Vec<u8>>, client: Client },
 }
 
 /// One security context that a client is establishing.
 pub(crate) struct Context {
-    context: ServerCtx,
+    context: sys::SecurityContext,
     /// Keeps the keytab's file open as long as the library may read it, even if the exchange is dropped meanwhile.
-    _acceptor: Arc<Acceptor>,
+    acceptor: Arc<Acceptor>,
     bindings: Option<Vec<u8>>,
 }
 
@@ -56,37 +53,45 @@ impl Context {
     /// `end_point`: hash of our certificate under TLS. A client that sends no bindings is accepted, wrong ones are refused.
     pub(crate) fn new(acceptor: Arc<Acceptor>, end_point: Option<&[u8]>) -> Self {
         Self {
-            context: ServerCtx::new(Some(acceptor.cred.clone())),
-            _acceptor: acceptor,
+            context: sys::SecurityContext::new(),
+            acceptor,
             bindings: end_point.map(|hash| [END_POINT, hash].concat()),
         }
     }
 
     pub(crate) fn step(&mut self, token: &[u8]) -> Result<Progress, GssError> {
-        let out = self.context.step(token, self.bindings.as_deref())?;
-        let out = out.map(|buffer| buffer.to_vec());
-        if !self.context.is_complete() {
-            return Ok(Progress::More(out.unwrap_or_default()));
+        let bindings = self.bindings.as_deref();
+        let (reply, established) = self.context.accept(&self.acceptor.cred, token, bindings)?;
+        if !established {
+            return Ok(Progress::More(reply));
         }
-        let info = self.context.info()?;
         // SPNEGO was told to negotiate Kerberos only; believe it, but look.
-        if info.mechanism != GSS_MECH_KRB5 {
+        let Some(name) = self.context.kerberos_initiator()? else {
             return Err(GssError { major: 1 << 16, text: "not Kerberos".to_owned() });
-        }
-        let name = info.source_name.display_name()?;
-        let principal = String::from_utf8(name.to_vec()).map_err(|_| GssError {
+        };
+        let principal = String::from_utf8(name.display()?).map_err(|_| GssError {
             major: 2 << 16,
             text: "the principal is not UTF-8".to_owned(),
         })?;
-        Ok(Progress::Complete { last: out, principal })
+        let last = Some(reply).filter(|reply| !reply.is_empty());
+        Ok(Progress::Complete { last, client: Client { principal, sid: sid_of(&name) } })
     }
 
     /// Integrity only.
     pub(crate) fn wrap(&mut self, message: &[u8]) -> Result<Vec<u8>, GssError> {
-        Ok(self.context.wrap(false, message)?.to_vec())
+        Ok(self.context.wrap(message)?)
     }
 
     pub(crate) fn unwrap(&mut self, message: &[u8]) -> Result<Vec<u8>, GssError> {
-        Ok(self.context.unwrap(message)?.to_vec())
+        Ok(self.context.unwrap(message)?)
     }
+}
+
+/// Returns the client's SID from the verified PAC of its ticket.
+fn sid_of(name: &sys::Name) -> Option<Sid> {
+    let read = |attribute, parse: fn(&[u8]) -> Option<Vec<u8>>| {
+        Sid::from_bytes(&parse(&name.authenticated_attribute(attribute)?)?)
+    };
+    read(c"urn:mspac:logon-info", pac::sid_in_logon_info)
+        .or_else(|| read(c"urn:mspac:upn-dns-info", pac::sid_in_upn_dns_info))
 }

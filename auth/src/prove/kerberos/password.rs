@@ -12,18 +12,18 @@ use libgssapi::{
 use crate::{
     Reason,
     prove::{
-        kerberos::{Acceptor, Context, GssError, Progress},
+        kerberos::{Acceptor, Context, GssError, Progress, principal::Client},
         password::Unproven,
     },
 };
 
-/// Returns the principal that the accepted ticket is of. Blocks, for longer than anybody waits if no KDC answers: the caller bounds
+/// Returns the client of the accepted ticket. Blocks, for longer than anybody waits if no KDC answers: the caller bounds
 /// both time and number.
 pub(crate) fn prove_password(
     principal: &str,
     password: &str,
     acceptor: Arc<Acceptor>,
-) -> Result<String, Unproven> {
+) -> Result<Client, Unproven> {
     let (_, realm) = principal.rsplit_once('@').unwrap_or(("", ""));
     let ours = acceptor
         .keytab
@@ -34,7 +34,7 @@ pub(crate) fn prove_password(
         .principal();
     let token = ticket(principal, password, &ours).map_err(|error| error.password_outcome())?;
     match Context::new(acceptor, None).step(&token) {
-        Ok(Progress::Complete { principal, .. }) => Ok(principal),
+        Ok(Progress::Complete { client, .. }) => Ok(client),
         Ok(Progress::More(_)) => {
             Err(Unproven::Answered(Reason::Kerberos("the proof did not end".to_owned())))
         }

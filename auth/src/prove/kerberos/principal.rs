@@ -2,13 +2,23 @@
 
 use std::sync::Arc;
 
-use posthouse_directory::{Account, User, name};
+use posthouse_directory::{Account, Origin, Sid, SourceKind, State, User, name};
 
 use crate::{
     Reason, Service,
     people::People,
     prove::{kerberos::token::TicketHead, keytab::Entry},
+    reason::escaped,
 };
+
+/// The client of an accepted ticket.
+#[derive(Clone, Debug)]
+pub(crate) struct Client {
+    /// The principal name as the Kerberos library displays it.
+    pub(crate) principal: String,
+    /// The SID in the ticket's verified PAC.
+    pub(crate) sid: Option<Sid>,
+}
 
 /// Whether a ticket's service is ours: the service that is signed on to, on our host (or its short name) or on another name
 /// that the administrator put into the keytab for this service. The Kerberos library takes any ticket that it has a key for, and
@@ -26,23 +36,71 @@ pub(crate) fn is_ours(head: &TicketHead, service: Service, host: &str, keytab: &
         && (same(ticket_host, host) || same(ticket_host, short) || keytab.iter().any(in_keytab))
 }
 
+/// Returns the account of a ticket's client.
+///
+/// The SID decides for Active Directory accounts: a login name can be reassigned while a ticket is valid, and the KDC lets one
+/// user's UPN shadow another user's `sAMAccountName`. The name decides only for accounts without a stored SID.
+pub(crate) fn account(people: &dyn People, client: &Client) -> Result<Arc<Account>, Reason> {
+    let named = by_name(people, &client.principal);
+    // An administrator has assigned this principal to a local account explicitly.
+    if named.as_ref().is_ok_and(|account| account.origin == Origin::Local) {
+        return named;
+    }
+    let realm = client.principal.rsplit_once('@').map_or("", |(_, realm)| realm);
+    let named_id = named.as_ref().ok().map(|account| account.id);
+    // A KDC can put any SID into a PAC, so it is trusted only for the accounts of its own realm.
+    let by_sid = client.sid.iter().flat_map(|sid| people.with_sid(sid)).filter(|account| {
+        is_in_domain(people, account, realm)
+            || account.user().is_some_and(|u| is_in_realm(u, realm))
+    });
+    let preference =
+        |account: &Arc<Account>| (account.state == State::Enabled, Some(account.id) == named_id);
+    if let Some(account) = by_sid.max_by_key(preference) {
+        return Ok(account);
+    }
+    let named = named?;
+    match (people.sid_of(named.id), &client.sid) {
+        (Some(_), Some(sid)) => {
+            Err(Reason::SidMismatch(escaped(&client.principal), sid.to_string()))
+        }
+        // A client can ask a domain controller to omit the PAC, which must not bypass the comparison.
+        (Some(_), None) if is_in_domain(people, &named, realm) => {
+            Err(Reason::NoPac(escaped(&client.principal)))
+        }
+        _ => Ok(named),
+    }
+}
+
+/// Returns whether the account comes from the Active Directory domain whose Kerberos realm is `realm`.
+fn is_in_domain(people: &dyn People, account: &Account, realm: &str) -> bool {
+    let Origin::Mapped { source, .. } = account.origin else { return false };
+    people.sources().iter().any(|spec| {
+        spec.id == source
+            && spec.kind == SourceKind::ActiveDirectory
+            && spec.directory_domain.trim_end_matches('.').eq_ignore_ascii_case(realm)
+    })
+}
+
+/// Returns whether the user has a principal in `realm`.
+fn is_in_realm(user: &User, realm: &str) -> bool {
+    let mut realms = user.principals.iter().filter_map(|principal| principal.rsplit_once('@'));
+    realms.any(|(_, own)| own.eq_ignore_ascii_case(realm))
+}
+
 /// The account of a principal as the Kerberos library writes it. An enterprise name (RFC 6806 §5, `heidi\@corp.example@REALM`) is the
 /// user of that UPN, if he has a principal in the same realm. His mail addresses do not count, though people sign on with them too: who may
 /// write the UPN of any account of the realm could give it somebody else's address.
-pub(crate) fn account(people: &dyn People, principal: &str) -> Result<Arc<Account>, Reason> {
+fn by_name(people: &dyn People, principal: &str) -> Result<Arc<Account>, Reason> {
     if let Some(account) = people.principal(principal) {
         return Ok(account);
     }
-    let not_mapped = || Reason::NotMapped(crate::reason::escaped(principal));
+    let not_mapped = || Reason::NotMapped(escaped(principal));
     let (name, realm) = principal.rsplit_once('@').ok_or_else(not_mapped)?;
     let upn = unescape(name).filter(|name| name.contains('@')).ok_or_else(not_mapped)?;
     let account = people.login(&upn).ok_or_else(not_mapped)?;
-    let in_realm = |principal: &String| {
-        principal.rsplit_once('@').is_some_and(|(_, r)| r.eq_ignore_ascii_case(realm))
-    };
     let is_his = |user: &User| user.login_names.contains(&name::fold(&upn));
     match account.user() {
-        Some(user) if is_his(user) && user.principals.iter().any(in_realm) => Ok(account),
+        Some(user) if is_his(user) && is_in_realm(user, realm) => Ok(account),
         _ => Err(not_mapped()),
     }
 }
@@ -66,10 +124,10 @@ fn unescape(name: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use posthouse_directory::{Kind, SourceId, fresh_id};
+    use posthouse_directory::{DomainId, Kind, SourceId, SourceSpec, SourceTls, fresh_id};
 
     use super::*;
-    use crate::fake::{Fake, mapped};
+    use crate::fake::{Fake, mapped, sid, user};
 
     #[test]
     fn only_tickets_for_this_service_on_this_host_are_ours() {
@@ -134,7 +192,67 @@ mod tests {
             ("heidi\\", false),
             ("", false),
         ] {
-            assert_eq!(account(&*fake, principal).is_ok(), found, "{principal}");
+            let client = Client { principal: principal.to_owned(), sid: None };
+            assert_eq!(account(&*fake, &client).is_ok(), found, "{principal}");
+        }
+    }
+
+    #[test]
+    fn the_sid_decides_for_accounts_that_have_one() {
+        let fake = Fake::new();
+        let source = SourceId(fresh_id());
+        fake.sources.lock().push(Arc::new(SourceSpec {
+            id: source,
+            name: "office".to_owned(),
+            kind: SourceKind::ActiveDirectory,
+            domain: DomainId::default(),
+            directory_domain: "ad.test".to_owned(),
+            controllers: Vec::new(),
+            tls: SourceTls::Ldaps,
+            ca: String::new(),
+            bind_name: String::new(),
+            bind_secret: Vec::new(),
+            base: String::new(),
+            user_filter: String::new(),
+            removal_threshold_percent: 10,
+            enabled: true,
+            watermark: None,
+            problem: String::new(),
+        }));
+        for (name, principal, rid) in [
+            ("wanda", "wanda@AD.TEST", Some(1)),
+            ("wolf", "wolf@AD.TEST", Some(2)),
+            ("unsynced", "unsynced@AD.TEST", None),
+            // The source of this account is configured with the realm of a separate MIT KDC.
+            ("mit", "mit@MIT.TEST", Some(3)),
+        ] {
+            let account = mapped(name, source, principal);
+            fake.sids.lock().extend(rid.map(|rid| (account.id, sid(rid))));
+            fake.put(account);
+        }
+        let mut local = user("local", None);
+        if let Kind::User(user) = &mut local.kind {
+            user.principals = vec!["assigned@AD.TEST".to_owned()];
+        }
+        fake.put(local);
+        for (principal, rid, expected) in [
+            ("wolf@AD.TEST", Some(2), Ok("wolf")),
+            ("wolf@AD.TEST", Some(1), Ok("wanda")),
+            ("former-name@AD.TEST", Some(1), Ok("wanda")),
+            ("wolf@AD.TEST", Some(9), Err("sid_mismatch")),
+            ("wolf@AD.TEST", None, Err("no_pac")),
+            ("nobody@AD.TEST", Some(9), Err("not_mapped")),
+            ("wolf@TRUSTED.TEST", Some(2), Err("not_mapped")),
+            ("unsynced@AD.TEST", Some(9), Ok("unsynced")),
+            ("unsynced@AD.TEST", None, Ok("unsynced")),
+            ("unsynced@AD.TEST", Some(1), Ok("wanda")),
+            ("mit@MIT.TEST", None, Ok("mit")),
+            ("assigned@AD.TEST", Some(1), Ok("local")),
+        ] {
+            let client = Client { principal: principal.to_owned(), sid: rid.map(sid) };
+            let found = account(&*fake, &client);
+            let found = found.as_ref().map(|account| account.name.as_str());
+            assert_eq!(found.map_err(Reason::label), expected, "{principal} {rid:?}");
         }
     }
 }

@@ -9,7 +9,7 @@ use std::{
 };
 
 use parking_lot::RwLock;
-use posthouse_directory::{Space, Update};
+use posthouse_directory::{Sid, Space, Update};
 use posthouse_netlogon::{Client, Failure, Limits, Logon, Validation};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::{
@@ -77,6 +77,7 @@ pub(crate) struct Verified {
     /// Account name and NetBIOS name of its domain.
     pub(crate) account: String,
     pub(crate) domain: String,
+    pub(crate) sid: Option<Sid>,
     pub(crate) session_key: Key,
 }
 
@@ -206,7 +207,7 @@ fn reason(failure: Failure) -> Reason {
 
 fn believed(validation: Validation) -> Result<Verified, Reason> {
     let refused = |text: &str| Err(Reason::Ntlm(NtlmRefusal::ByController(text.to_owned())));
-    let Validation { account, domain, user_flags, account_control, session_key } = validation;
+    let Validation { account, domain, user_flags, account_control, session_key, sid } = validation;
     if user_flags & GUEST != 0 {
         return refused("it answers a guest");
     }
@@ -220,7 +221,11 @@ fn believed(validation: Validation) -> Result<Verified, Reason> {
     if account.is_empty() || domain.is_empty() {
         return refused("it answers nobody");
     }
-    Ok(Verified { account, domain, session_key })
+    let sid = match sid.as_deref().map(Sid::from_bytes) {
+        Some(None) => return refused("it returned an invalid SID"),
+        sid => sid.flatten(),
+    };
+    Ok(Verified { account, domain, sid, session_key })
 }
 
 /// Follows joining, leaving and changes of the account; ends with the authenticator.
@@ -258,6 +263,7 @@ mod tests {
             user_flags: 0x120,
             account_control: 0x10,
             session_key: Key::default(),
+            sid: None,
         };
         assert!(believed(good.clone()).is_ok());
         for (bad, label) in [
@@ -265,6 +271,7 @@ mod tests {
             (Validation { user_flags: USED_LM, ..good.clone() }, "ntlm_by_controller"),
             (Validation { account_control: SMARTCARD_REQUIRED, ..good.clone() }, "smartcard_only"),
             (Validation { account: String::new(), ..good.clone() }, "ntlm_by_controller"),
+            (Validation { sid: Some(vec![1]), ..good.clone() }, "ntlm_by_controller"),
             (Validation { domain: String::new(), ..good }, "ntlm_by_controller"),
         ] {
             assert_eq!(believed(bad).err().map(|reason| reason.label()), Some(label));

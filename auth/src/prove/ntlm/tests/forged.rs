@@ -16,7 +16,7 @@ use crate::{
     AccessRule, Authenticator, Origin, Reason, Service, Step, TlsFacts,
     credential::{document_key, fixed},
     credentials::complete,
-    fake::{Fake, authenticator, mapped, user},
+    fake::{Fake, authenticator, binary_sid, mapped, sid, user},
     people::People,
     prove::{
         ntlm::{
@@ -323,10 +323,28 @@ pub(super) async fn directory() -> (Arc<Fake>, Authenticator, tempfile::TempDir,
         let session_key = crypto::verify(&key, &question.challenge, &response);
         let session_key = session_key.ok_or(Failure::Refused(0xc000_006a))?;
         let (account, domain) = ("alice".to_owned(), "EXAMPLE".to_owned());
-        Ok(Validation { account, domain, user_flags: 0x120, account_control: 0x10, session_key })
+        let (user_flags, account_control, sid) = (0x120, 0x10, Some(binary_sid(1)));
+        Ok(Validation { account, domain, user_flags, account_control, session_key, sid })
     };
     *auth.inner.domain.pretended.write() = Some(Arc::new(answer));
     (fake, auth, folder, asked)
+}
+
+#[tokio::test]
+async fn the_sid_from_the_controller_selects_the_account() {
+    let (fake, auth, _folder, _) = directory().await;
+    let client = Client { user: "alice".to_owned(), password: "right".to_owned(), ..anna() };
+    assert_eq!(sign_on(&auth, &client).await.as_deref(), Ok("alice"), "no SID is stored yet");
+    let alice = fake.login("alice").unwrap().id;
+    fake.sids.lock().insert(alice, sid(1));
+    assert_eq!(sign_on(&auth, &client).await.as_deref(), Ok("alice"));
+    // The domain has reassigned the name, first to an unknown user and then to a known one.
+    fake.sids.lock().insert(alice, sid(2));
+    assert_eq!(sign_on(&auth, &client).await.unwrap_err().label(), "sid_mismatch");
+    let bob = mapped("bob", SourceId(fresh_id()), "bob@AD.EXAMPLE.TEST");
+    fake.sids.lock().insert(bob.id, sid(1));
+    fake.put(bob);
+    assert_eq!(sign_on(&auth, &client).await.as_deref(), Ok("bob"));
 }
 
 #[tokio::test]
