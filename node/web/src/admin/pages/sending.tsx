@@ -4,6 +4,7 @@ import { useState } from "react";
 import { api } from "../../shared/api/client";
 import { useDomains } from "../parts/accounts";
 import { Loaded } from "../../shared/parts/feedback";
+import { confirmDiscard } from "../../shared/parts/form";
 import { Page } from "../../shared/parts/page";
 import { Pickups } from "../parts/pickups";
 import { RelayForm } from "../parts/relay";
@@ -28,7 +29,7 @@ export function SendingPage() {
             <Paper withBorder p="md">
               <Stack>
                 <Title order={2} size="h4">For one domain</Title>
-                <Select label="Domain" maw={320} value={id} allowDeselect={false} data={found.map((one) => ({ value: one.id, label: one.name }))} onChange={setChosen} />
+                <Select label="Domain" maw={320} value={id} allowDeselect={false} data={found.map((one) => ({ value: one.id, label: one.name }))} onChange={(next) => next !== id && confirmDiscard() && setChosen(next)} />
                 <Text fw={600}>Relay host for its senders</Text>
                 <RelayForm key={`relay ${id}`} of={id} without="as for all others" load={() => api("get", "/domains/{id}/relay", { at: { id } })}
                   save={(body) => api("put", "/domains/{id}/relay", { at: { id }, body })} test={(recipient) => api("post", "/relay/test", { body: { domain: id, recipient } })} />

@@ -4,6 +4,7 @@ import { useState } from "react";
 
 import type { Schemas } from "../../shared/api/client";
 import { fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { useUnsavedWarning } from "../../shared/parts/form";
 
 type Relay = Schemas["RelayView"];
 type Input = Schemas["RelayInput"];
@@ -71,10 +72,16 @@ function Form(props: Parameters<typeof RelayForm>[0] & { found: Relay }) {
   const queries = useQueryClient();
   const { found, readOnly } = props;
   const [input, setInput] = useState(serverInput(found));
+  const [stored, setStored] = useState(input);
   const save = useMutation({
-    mutationFn: () => props.save({ ...input, host: input.host?.trim(), user: input.user?.trim() }),
-    onSuccess: (saved) => queries.setQueryData(["relay", props.of], saved),
+    mutationFn: (sent: Input) => props.save({ ...sent, host: sent.host?.trim(), user: sent.user?.trim() }),
+    onSuccess: (saved, sent) => {
+      setStored(sent);
+      queries.setQueryData(["relay", props.of], saved);
+    },
   });
+  const changed = JSON.stringify(input) !== JSON.stringify(stored);
+  useUnsavedWarning(changed);
   return (
     <Stack>
       <ServerFields value={input} found={found} without={props.without} readOnly={readOnly} error={save.error} onChange={setInput} />
@@ -83,7 +90,7 @@ function Form(props: Parameters<typeof RelayForm>[0] & { found: Relay }) {
           data={DKIM} value={input.dkim} allowDeselect={false} readOnly={readOnly} onChange={(dkim) => setInput({ ...input, dkim: dkim as Input["dkim"] })} />
       )}
       <ProblemAlert error={save.error} />
-      {!readOnly && <Group><Button loading={save.isPending} onClick={() => save.mutate()}>Save</Button>{save.isSuccess && <Text size="sm" role="status">Saved</Text>}</Group>}
+      {!readOnly && <Group><Button loading={save.isPending} onClick={() => save.mutate(input)}>Save</Button>{save.isSuccess && !changed && <Text size="sm" role="status">Saved</Text>}</Group>}
       {found.host && props.test && !readOnly && <Test test={props.test} />}
     </Stack>
   );
