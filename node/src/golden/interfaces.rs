@@ -184,6 +184,13 @@ fn metric_facts(directory: &Path, facts: &mut Vec<String>) {
             }
         } else if name.ends_with(".rs") {
             let source = fs::read_to_string(entry.path()).unwrap();
+            // The health gauges are rendered without the recorder's macros.
+            for prefix in ["# TYPE ", "gauge(\""] {
+                for rest in source.split(&format!("{prefix}posthouse_")).skip(1) {
+                    let name = rest.split([' ', '"']).next().unwrap();
+                    facts.push(format!("posthouse_{name}: gauge"));
+                }
+            }
             for kind in ["counter", "gauge", "histogram"] {
                 for call in source.split(&format!("{kind}!(")).skip(1) {
                     // Splitting at quotes puts the string literals at the odd indices.
