@@ -123,15 +123,13 @@ async fn a_page_begins_with_the_look_of_its_host_and_then_of_its_user() {
     let allow =
         json!({"rules": true, "forwardOutside": true, "remotePictures": true, "offline": false});
     assert_eq!(start["appearance"]["allow"], allow);
-        let page = bert.get("/mail").await.text();
-        let written =
-            page.split("name=\"posthouse\" content=\"").nth(1).unwrap().split('"').next().unwrap();
-        assert!(!written.contains('<'), "{written}");
-        let special =
-            [("&quot;", "\""), ("&#39;", "'"), ("&lt;", "<"), ("&gt;", ">"), ("&amp;", "&")];
-        let read =
-            special.iter().fold(written.to_owned(), |text, (one, as_)| text.replace(one, as_));
-        assert_eq!(serde_json::from_str::<Value>(&read).unwrap(), start);
+    let page = bert.get("/mail").await.text();
+    let written =
+        page.split("name=\"posthouse\" content=\"").nth(1).unwrap().split('"').next().unwrap();
+    assert!(!written.contains('<'), "{written}");
+    let special = [("&quot;", "\""), ("&#39;", "'"), ("&lt;", "<"), ("&gt;", ">"), ("&amp;", "&")];
+    let read = special.iter().fold(written.to_owned(), |text, (one, as_)| text.replace(one, as_));
+    assert_eq!(serde_json::from_str::<Value>(&read).unwrap(), start);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
