@@ -7,12 +7,15 @@ system_tests() {
     echo "(binary_id(posthouse-tests::it) & test(/^($*)/))"
 }
 
+# Simulations, crash loops and other tests of single crates that take minutes.
+long="test(new_seeds_of_faults) \
+    | (package(posthouse-cluster) & test(/^sim::tests::many::/)) \
+    | (package(posthouse-store) & test(/^(crash|power_cut|simulated|tests::moving)::/))"
+
 # `make test` runs these, and `make test-system` runs all others.
-standard="(not binary_id(posthouse-tests::it) & not test(new_seeds_of_faults)) | $(system_tests \
-    attacks:: node:: workspace:: crate_directions:: imap_clients:: smtp_clients:: pop3_clients:: \
-    domain_user::a_domain_user_with_a_ticket \
-    cluster::any_node_serves_any_user cluster::the_death_of_a_leader \
-    browser::a_user_looks_after_the_own_account)"
+standard="(not binary_id(posthouse-tests::it) & not ($long)) | $(system_tests \
+    workspace:: crate_directions:: imap_clients:: smtp_clients::swaks \
+    domain_user::a_domain_user_with_a_ticket cluster::any_node_serves_any_user browser::the_cluster_of_one_node)"
 
 # These run in addition to nextest's one test per core, because they leave the processor mostly idle or yield it.
 appliance=$(system_tests appliance::)

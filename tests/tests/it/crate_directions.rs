@@ -7,7 +7,7 @@ use cargo_metadata::{DependencyKind, MetadataCommand};
 /// Rungs of the ladder, top first. A crate may use what stands on a lower rung; what stands on the same rung only
 /// where it says so here.
 const RUNGS: &[&[&str]] = &[
-    &["posthouse-tests"],
+    &["posthouse-tests", "posthouse-features"],
     &["posthouse"],
     &["posthouse-appliance"],
     &["posthouse-provisioning", "posthouse-local"],
