@@ -7,15 +7,15 @@ system_tests() {
     echo "(binary_id(posthouse-tests::it) & test(/^($*)/))"
 }
 
-# Simulations, crash loops and other tests of single crates that take minutes.
-long="test(new_seeds_of_faults) \
+# Simulations, crash loops and other tests that take minutes.
+long="test(new_seeds_of_faults) | test(mbsync_carries_ten_thousand) \
     | (package(posthouse-cluster) & test(/^sim::tests::many::/)) \
     | (package(posthouse-store) & test(/^(crash|power_cut|simulated|tests::moving)::/))"
 
 # `make test` runs these, and `make test-system` runs all others.
-standard="(not binary_id(posthouse-tests::it) & not ($long)) | $(system_tests \
+standard="not ($long) & (not binary_id(posthouse-tests::it) | $(system_tests \
     workspace:: crate_directions:: imap_clients:: smtp_clients::swaks \
-    domain_user::a_domain_user_with_a_ticket cluster::any_node_serves_any_user browser::the_cluster_of_one_node)"
+    domain_user::a_domain_user_with_a_ticket cluster::any_node_serves_any_user browser::the_cluster_of_one_node))"
 
 # These run in addition to nextest's one test per core, because they leave the processor mostly idle or yield it.
 appliance=$(system_tests appliance::)

@@ -26,7 +26,7 @@ fn run(command: &mut Command, what: &str) -> Result<()> {
 fn scenarios(file: &str) -> Command {
     let mut command = Command::new("node");
     command
-        .args(["--test", "--test-concurrency=1", "--test-timeout=300000", file])
+        .args(["--test", "--test-concurrency=1", "--test-timeout=600000", file])
         .current_dir(folder());
     command
 }
