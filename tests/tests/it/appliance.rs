@@ -5,12 +5,12 @@ use std::{fs, path::Path, process::Command};
 
 use posthouse_tests::node::program;
 
-/// Runs a command that lets others go first: an emulated machine can wait. Its output is shown if it fails.
+/// Runs a command, and shows its output if it fails.
 fn run(command: &str, arguments: &[&str], environment: &[(&str, &Path)]) {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    let mut patient = Command::new("nice");
-    patient.args(["-n", "5", command]).args(arguments).current_dir(root);
-    let output = patient.envs(environment.iter().copied()).output().unwrap();
+    let mut process = Command::new(command);
+    process.args(arguments).current_dir(root);
+    let output = process.envs(environment.iter().copied()).output().unwrap();
     let (printed, told) =
         (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     println!("{printed}");
@@ -32,7 +32,7 @@ fn an_image_that_was_just_built_starts_takes_mail_and_updates_itself() {
         ("POSTHOUSE", &program),
         ("PYTHONDONTWRITEBYTECODE", Path::new("1")),
     ];
-    run("image/build", &["raw"], &environment);
+    run(concat!(env!("CARGO_MANIFEST_DIR"), "/../image/build"), &["raw"], &environment);
     let (image, work) = (image.display().to_string(), work.display().to_string());
     run("python3", &["tests/image/scenarios.py", &image, &work, "short"], &environment);
 }
