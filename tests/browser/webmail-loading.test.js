@@ -157,7 +157,8 @@ test("whoever comes next finds nothing of the last one, however the sign-on ende
 
   await comeIn();
   await context.clearCookies();
-  await chen.row(/Private/).click();
+  // A background request may open the dialog first, and its overlay then covers the row.
+  await chen.row(/Private/).click({ force: true });
   await page.getByRole("dialog", { name: "Sign on again" }).waitFor();
   await isClosed();
 
