@@ -250,7 +250,11 @@ impl TestCluster {
 
     /// Starts a node again.
     pub fn restart(&mut self, number: usize) -> Result<()> {
-        self.node_mut(number).spawn().with_context(|| format!("node {number}"))?;
+        self.node_mut(number).launch().with_context(|| format!("node {number}"))?;
+        // The relay must know the process before it connects. Otherwise `started` would reset its connections, and the node
+        // would report that reset instead of the real state of its peers.
+        self.pids.set(number, self.node(number).pid());
+        self.node_mut(number).wait_until_serving().with_context(|| format!("node {number}"))?;
         self.started(number);
         Ok(())
     }

@@ -144,6 +144,12 @@ impl TestNode {
 
     /// Starts the program again after [`TestNode::kill`] or [`TestNode::stop`], on the same data.
     pub fn spawn(&mut self) -> Result<()> {
+        self.launch()?;
+        self.wait_until_serving()
+    }
+
+    /// Starts the process without waiting for its listeners.
+    pub(crate) fn launch(&mut self) -> Result<()> {
         ensure!(self.child.is_none(), "the node runs already");
         let _ = fs::remove_file(self.data.join("addresses.json"));
         let program = program();
@@ -159,7 +165,7 @@ impl TestNode {
         let log = fs::OpenOptions::new().create(true).append(true).open(self.log_path())?;
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
         self.child = Some(command.spawn().with_context(|| format!("{words:?} cannot be started"))?);
-        self.wait_until_serving()
+        Ok(())
     }
 
     fn is_set_up(&self) -> bool {
@@ -167,7 +173,7 @@ impl TestNode {
             && self.data.join("domain").read_dir().is_ok_and(|mut files| files.next().is_some())
     }
 
-    fn wait_until_serving(&mut self) -> Result<()> {
+    pub(crate) fn wait_until_serving(&mut self) -> Result<()> {
         let deadline = Instant::now() + PATIENCE;
         let wanted = if self.options.no_answers && !self.is_set_up() { 1 } else { 2 };
         loop {
