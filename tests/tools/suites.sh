@@ -17,7 +17,7 @@ standard="not ($long) & (not binary_id(posthouse-tests::it) | $(system_tests \
     workspace:: crate_directions:: imap_clients:: smtp_clients::swaks \
     domain_user::a_domain_user_with_a_ticket cluster::any_node_serves_any_user browser::the_cluster_of_one_node))"
 
-# These run in addition to nextest's one test per core, because they leave the processor mostly idle.
+# These run one at a time beside the others, because they leave the processor mostly idle.
 mostly_waiting=$(system_tests leavers:: od_user:: od_sources:: ad_join:: ad_sources:: updates:: certificate_orders:: \
     kerberos:: ntlm::)
 
