@@ -18,7 +18,6 @@ use crate::{
     raft::{LogId, Vote, timing::Timing, wire::Question},
 };
 
-#[path = "../../examples/local/mod.rs"]
 mod local;
 
 mod copies;

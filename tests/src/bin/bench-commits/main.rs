@@ -2,7 +2,7 @@
 //! proposers of 1 KiB on the leader. Then the gaps in which nothing is acknowledged: the leadership handed over, and the
 //! leader lost.
 //!
-//! `cluster_rate [processes|links|calls] [NODES] [SECONDS] [ROUNDS] [FOLDER]`: each in a process of its own, over mutual TLS on loopback;
+//! `bench-commits [processes|links|calls] [NODES] [SECONDS] [ROUNDS] [FOLDER]`: each in a process of its own, over mutual TLS on loopback;
 //! or in this process, by the same links or by function calls. Gaps are measured within one process, losing the leader by calls only.
 #![allow(clippy::unwrap_used, reason = "a measurement that cannot begin should say so and end")]
 
@@ -20,6 +20,7 @@ use posthouse_cluster::{
 };
 
 mod apart;
+#[path = "../../../../cluster/src/group/tests/local.rs"]
 mod local;
 mod members;
 

@@ -1,4 +1,4 @@
-//! Measures what archiving adds to delivery: `archive_rate FOLDER [MESSAGES]`.
+//! Measures what archiving adds to delivery: `bench-archive FOLDER [MESSAGES]`.
 //!
 //! Two nodes, one of which archives all mail, take turns to receive messages of 4 KB from 16 senders, by default 2,000 each. FOLDER must be
 //! empty or missing. The output is one line of JSON with the median rates, their ratio, and the additional database size per message.
@@ -64,7 +64,7 @@ impl Locate for SingleStore {
 #[tokio::main]
 async fn main() -> Result<(), Failure> {
     let mut arguments = std::env::args().skip(1);
-    let folder = PathBuf::from(arguments.next().ok_or("usage: archive_rate FOLDER [MESSAGES]")?);
+    let folder = PathBuf::from(arguments.next().ok_or("usage: bench-archive FOLDER [MESSAGES]")?);
     let wanted: usize = arguments.next().map_or(Ok(2_000), |text| text.parse())?;
     let each = wanted.div_ceil(ROUNDS * SENDERS).max(1);
     let count = each * ROUNDS * SENDERS;

@@ -1,6 +1,6 @@
 //! How many proposals a second one group commits, against what the disk can sync.
 //!
-//! `cargo run --release -p posthouse-cluster --example log_rate [FOLDER] [SECONDS]` prints one line
+//! `bench-log [FOLDER] [SECONDS]` prints one line
 //! for each number of proposers: commits a second, median and 99th percentile of the wait, and the
 //! ratio to the raw rate of write + fdatasync of the same size in the same folder and run.
 #![allow(clippy::unwrap_used)]

@@ -1,7 +1,7 @@
 //! What groups cost that have nothing to do: processor time and memory of a node of three, by the number of groups. Prints
 //! JSON.
 //!
-//! `idle_groups [GROUPS] [SECONDS] [FOLDER]`: three nodes in this process over mutual TLS on loopback, each the leader of a third of
+//! `bench-idle-groups [GROUPS] [SECONDS] [FOLDER]`: three nodes in this process over mutual TLS on loopback, each the leader of a third of
 //! the groups; what is printed is a third of what the process uses.
 #![allow(clippy::unwrap_used, reason = "a measurement that cannot begin should say so and end")]
 
@@ -17,6 +17,7 @@ use posthouse_cluster::{
     sqlite::Database,
 };
 
+#[path = "bench-commits/members.rs"]
 mod members;
 
 use members::{Rows, STEPS, links};

@@ -1,4 +1,4 @@
-//! Measures what the mailbox audit log and recoverable items add to moving and deleting messages: `audit_rate FOLDER [MESSAGES]`.
+//! Measures what the mailbox audit log and recoverable items add to moving and deleting messages: `bench-audit FOLDER [MESSAGES]`.
 //!
 //! Each request affects all messages of a folder, by default 20,000. FOLDER must be empty or missing. The output is one line of JSON with
 //! the shortest time of each request in seconds, and the ratios.
@@ -19,7 +19,7 @@ type Failure = Box<dyn std::error::Error + Send + Sync>;
 #[tokio::main]
 async fn main() -> Result<(), Failure> {
     let mut arguments = std::env::args().skip(1);
-    let folder = PathBuf::from(arguments.next().ok_or("usage: audit_rate FOLDER [MESSAGES]")?);
+    let folder = PathBuf::from(arguments.next().ok_or("usage: bench-audit FOLDER [MESSAGES]")?);
     let count: usize = arguments.next().map_or(Ok(Request::MAX_CHANGED), |text| text.parse())?;
     let options = NodeOptions::alone(NodeId(1), folder.join("log"));
     let node = Node::open(Environment::real(), options).await?;
