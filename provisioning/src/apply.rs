@@ -104,7 +104,8 @@ pub async fn apply_telling(
     let Builder { changes, outcome, users, .. } = builder;
     let mut outcome = outcome;
     let actor = || Actor::System("set-up".to_owned());
-    parts.directory.change(actor(), Change::All(changes)).await?;
+    let change = || parts.directory.change(actor(), Change::All(changes.clone()));
+    create_domain(change, || parts.directory.is_set_up()).await?;
     for user in users {
         let request =
             Request::CreateMailbox { mailbox: MailboxId(user.0), quota: Quota::default() };
@@ -137,6 +138,25 @@ pub async fn apply_telling(
         }
     }
     Ok(outcome)
+}
+
+/// Submits the change that creates the domain, and retries after a timeout.
+///
+/// The node is the only voter, so a timeout means that the machine is slow, as a virtual machine on a busy host is during its first
+/// boot. Nobody is there to start an unattended setup again. A change that timed out may still be applied, which counts as success.
+async fn create_domain<F: Future<Output = Result<(), ChangeError>>>(
+    submit: impl Fn() -> F,
+    is_set_up: impl Fn() -> bool,
+) -> Result<(), ChangeError> {
+    const RETRIES: usize = 10;
+    let mut result = submit().await;
+    for _ in 0..RETRIES {
+        if !matches!(result, Err(ChangeError::Unavailable(_) | ChangeError::NoMajority(_))) {
+            break;
+        }
+        result = submit().await.or_else(|error| if is_set_up() { Ok(()) } else { Err(error) });
+    }
+    result
 }
 
 async fn read_keytab(directory: Option<&DirectoryAnswers>) -> Result<Option<Vec<u8>>, ApplyError> {
@@ -321,5 +341,32 @@ impl Opener for Parts {
     fn open(&self, _host: &str, _site: &str) -> BoxFuture<Result<Parts, String>> {
         let parts = Arc::new(self.clone());
         Box::pin(async move { Ok(Parts::clone(&parts)) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{cell::Cell, future::ready};
+
+    use posthouse_directory::ChangeRefusal;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn the_domain_is_created_after_a_timeout_but_not_after_a_refusal() {
+        let timeout = || Err(ChangeError::Unavailable("timeout".into()));
+        let refusal = || Err(ChangeRefusal::Invalid("refused".into()).into());
+        for (case, results, is_set_up, succeeds, attempts) in [
+            ("two timeouts", vec![timeout(), timeout(), Ok(())], false, true, 3),
+            ("applied after its timeout", vec![timeout(), refusal()], true, true, 2),
+            ("refused after a timeout", vec![timeout(), refusal()], false, false, 2),
+            ("set up by somebody else", vec![refusal()], true, false, 1),
+            ("only timeouts", vec![timeout(); 20], false, false, 11),
+        ] {
+            let count = Cell::new(0);
+            let submit = || ready(results[count.replace(count.get() + 1)].clone());
+            let result = create_domain(submit, || is_set_up).await;
+            assert_eq!((result.is_ok(), count.get()), (succeeds, attempts), "{case}");
+        }
     }
 }
