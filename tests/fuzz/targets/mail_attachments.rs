@@ -5,6 +5,7 @@ const SEEDS: &[&str] = &[
     "Content-Type: application/ms-tnef\r\nContent-Transfer-Encoding: base64\r\n\r\neJ8+IgAA",
     "Content-Type: multipart/mixed; boundary=o\r\n\r\n--o\r\nContent-Type: application/zip; name=\"a.zip\"\r\nContent-Transfer-Encoding: base64\r\n\r\nUEsDBAoAAAAAAA==\r\n--o--",
     "Content-Type: application/gzip\r\nContent-Disposition: attachment; filename=a.tar.gz\r\n\r\n\x1f",
+    "Subject: x\r\n\r\nbegin 644 a.txt\r\n#86)C\r\n`\r\nend\r\n",
 ];
 
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {

@@ -8,6 +8,7 @@ mod content;
 mod names;
 mod office;
 mod tnef;
+mod uuencode;
 
 use std::{
     borrow::Cow,
@@ -127,7 +128,11 @@ impl Look {
             is_text && one.file_name().is_none()
         };
         let has_too_many = alone.len() > MAX_FIELDS;
+        let body = message.get(part.body as usize..part.end as usize).unwrap_or_default();
         if readings().all(is_text) && !has_too_many {
+            for (name, content) in uuencode::files(&decoded(body, &part.encoding)) {
+                self.file(&within(outer, &name), &content, Kind::Other, depth);
+            }
             return;
         }
         let mut known = readings().map(declared).max().unwrap_or(Kind::Other);
@@ -135,7 +140,6 @@ impl Look {
         if has_too_many || is_undecoded || differ(values(&header, "Content-Transfer-Encoding")) {
             known = known.max(Kind::Unchecked);
         }
-        let body = message.get(part.body as usize..part.end as usize).unwrap_or_default();
         let name = readings().find_map(Part::file_name).unwrap_or_default();
         self.file(&within(outer, &name), &decoded(body, &part.encoding), known, depth);
     }

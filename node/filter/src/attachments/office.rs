@@ -14,13 +14,19 @@ const MAX_ENTRIES: usize = 10_000;
 const ATTACHMENT_DATA: &str = "__substg1.0_37010102";
 const ATTACHMENT_NAME: &str = "__substg1.0_3707001F";
 const ATTACHMENT_NAME_8BIT: &str = "__substg1.0_3707001E";
+/// The stream that holds the data of an embedded OLE 1.0 object (MS-OLEDS §2.3.6), such as a file that was dragged into a document.
+const OLE_NATIVE: &str = "\u{1}Ole10Native";
+/// The stream that holds an embedded document in the format of Office 2007.
+const OLE_PACKAGE: &str = "Package";
 
-/// Whether a document since 2007 has such a part. Anybody can put one into another archive, so the rest is looked at like any file.
+/// Whether a document since 2007 has such a part. Anybody can put one into another archive, so the rest is looked at like any file,
+/// and so are embedded objects.
 pub(super) fn is_part(name: &str) -> bool {
     const FOLDERS: &[&str] =
         &["_rels/", "customxml/", "docprops/", "ppt/", "visio/", "word/", "xl/"];
     let name = name.to_ascii_lowercase();
-    name == "[content_types].xml" || FOLDERS.iter().any(|folder| name.starts_with(folder))
+    let is_in_folder = FOLDERS.iter().any(|folder| name.starts_with(folder));
+    name == "[content_types].xml" || (is_in_folder && !name.contains("/embeddings/"))
 }
 
 /// What a part of a file since 2007 says (ECMA-376 part 2).
@@ -34,7 +40,7 @@ pub(super) fn part(name: &str) -> Kind {
 }
 
 /// A compound file (MS-CFB): Office before 2007, or a newer one with a password (MS-OFFCRYPTO §2.3.4).
-/// The attachments of an Outlook message are checked like any other file.
+/// Embedded objects and the attachments of an Outlook message are checked like any other file.
 pub(super) fn compound(look: &mut Look, name: &str, bytes: &[u8], depth: usize) -> Kind {
     let Ok(mut file) = cfb::CompoundFile::open(Cursor::new(bytes)) else { return Kind::Unchecked };
     let mut worst = Kind::Other;
@@ -44,7 +50,8 @@ pub(super) fn compound(look: &mut Look, name: &str, bytes: &[u8], depth: usize) 
             worst = worst.max(Kind::Unchecked);
             break;
         }
-        if entry.name().eq_ignore_ascii_case(ATTACHMENT_DATA) {
+        let streams = [ATTACHMENT_DATA, OLE_NATIVE, OLE_PACKAGE];
+        if entry.is_stream() && streams.iter().any(|name| entry.name().eq_ignore_ascii_case(name)) {
             attachments.push(entry.path().to_owned());
         }
         worst = worst.max(match entry.name() {
@@ -74,7 +81,27 @@ pub(super) fn compound(look: &mut Look, name: &str, bytes: &[u8], depth: usize) 
             Some(String::from_utf8_lossy(&name).into_owned())
         });
         let Some(content) = read(&path) else { return worst.max(Kind::Unchecked) };
-        look.file(&within(name, &inner.unwrap_or_default()), &content, Kind::Other, depth + 1);
+        let is_native = path.file_name().is_some_and(|last| last.eq_ignore_ascii_case(OLE_NATIVE));
+        let packaged = is_native.then(|| packaged_file(&content)).flatten();
+        let (inner, content) = packaged.unwrap_or((inner.unwrap_or_default(), &content));
+        look.file(&within(name, &inner), content, Kind::Other, depth + 1);
     }
     worst
+}
+
+/// The name and content of a file in an object of the Windows Packager. Other OLE 1.0 objects, such as bitmaps, yield `None`.
+fn packaged_file(stream: &[u8]) -> Option<(String, &[u8])> {
+    fn string(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+        let end = bytes.iter().position(|byte| *byte == 0)?;
+        Some((&bytes[..end], &bytes[end + 1..]))
+    }
+    // The stream begins with its size and the number 2.
+    let (_label, rest) = string(stream.get(4..)?.strip_prefix(&[2, 0])?)?;
+    let (_source_path, rest) = string(rest)?;
+    // Windows extracts the file under this name. Its type and the length of the path precede it.
+    let (path, rest) = string(rest.get(8..)?)?;
+    let (size, rest) = rest.split_first_chunk()?;
+    let content = rest.get(..u32::from_le_bytes(*size) as usize).unwrap_or(rest);
+    let name = path.rsplit(|byte| *byte == b'\\').next()?;
+    Some((String::from_utf8_lossy(name).into_owned(), content))
 }

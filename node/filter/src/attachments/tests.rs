@@ -184,6 +184,69 @@ fn a_part_that_the_parser_skips_counts_as_not_checked() {
 }
 
 #[test]
+fn files_that_are_uuencoded_in_plain_text_are_checked() {
+    // Python's `binascii.b2a_uu` of "MZ\x90\0 a program" and of "hello".
+    let (program, hello) = (".35J0`\"!A('!R;V=R86T`", "%:&5L;&\\ ");
+    let file = |name: &str, data: &str| format!("begin 644 {name}\r\n{data}\r\n`\r\nend\r\n");
+    let text = |body: String| format!("From: a@b.test\r\n\r\nHere it is.\r\n\r\n{body}");
+    for (body, want) in [
+        (file("letter.pdf", program), vec!["letter.pdf"]),
+        (file("letter.pdf", program.replace('`', " ").trim_end()), vec!["letter.pdf"]),
+        (file("a.txt", hello) + &file("my setup.exe", hello), vec!["my setup.exe"]),
+        (file("a.txt", hello), vec![]),
+        ("begin 100 days at example.com\r\nand tell us about them.\r\n".to_owned(), vec![]),
+    ] {
+        let files = look(text(body.clone()).as_bytes());
+        assert_eq!(files.iter().map(|file| &file.name).collect::<Vec<_>>(), want, "{body}");
+        assert!(files.iter().all(|file| file.kind == Kind::Program), "{body}");
+    }
+    for data in crate::fuzz::mutated(file("a.txt", program).as_bytes(), 2_000) {
+        let decoded: usize = uuencode::files(&data).iter().map(|(_, content)| content.len()).sum();
+        assert!(decoded <= data.len(), "{data:?}");
+    }
+}
+
+#[test]
+fn objects_that_are_embedded_in_office_files_are_checked() {
+    let compound = |stream: &str, content: &[u8]| {
+        let mut file = cfb::CompoundFile::create(Cursor::new(Vec::new())).unwrap();
+        file.create_stream(stream).unwrap().write_all(content).unwrap();
+        file.flush().unwrap();
+        file.into_inner().into_inner()
+    };
+    let packaged = |name: &str, content: &[u8]| {
+        let path = format!("C:\\Temp\\{name}\0");
+        let length = |bytes: &[u8]| (bytes.len() as u32).to_le_bytes();
+        let head = b"\0\0\0\0\x02\0Invoice\0C:\\Invoice\0\0\0\x03\0";
+        let path = path.as_bytes();
+        [head, &length(path)[..], path, &length(content), content].concat()
+    };
+    let object = |name, content| compound("/\u{1}Ole10Native", &packaged(name, content));
+    let document = |name: &str, content: &[u8]| {
+        zipped(&[("[Content_Types].xml", b""), (&format!("word/embeddings/{name}"), content)])
+    };
+    let workbook = |part| zipped(&[("[Content_Types].xml", b""), (part, b"x")]);
+    use Kind::{Macros, Program};
+    for (case, file, want) in [
+        ("a script", document("oleObject1.bin", &object("run.bat", b"x")), Some(Program)),
+        ("a renamed program", document("oleObject1.bin", &object("a.pdf", b"MZ")), Some(Program)),
+        ("a text file", document("oleObject1.bin", &object("a.txt", b"x")), None),
+        ("a script in Word 97", object("run.bat", b"x"), Some(Program)),
+        ("a bitmap", compound("/\u{1}Ole10Native", b"\x06\0\0\0BM\0\0\0\0"), None),
+        ("the data of a chart", document("Sheet1.xlsx", &workbook("xl/workbook.xml")), None),
+        ("macros", document("Sheet1.xlsx", &workbook("xl/vbaProject.bin")), Some(Macros)),
+        ("macros in Word 97", compound("/Package", &workbook("xl/vbaProject.bin")), Some(Macros)),
+    ] {
+        let worst = found("letter.docx", &file).into_iter().map(|(_, kind)| kind).max();
+        assert_eq!(worst, want, "{case}");
+    }
+    for data in crate::fuzz::mutated(&packaged("a.txt", b"x"), 300) {
+        let files = found("letter.doc", &compound("/\u{1}Ole10Native", &data));
+        assert!(files.iter().all(|(name, _)| name.starts_with("letter.doc: ")), "{files:?}");
+    }
+}
+
+#[test]
 fn outlook_messages_and_long_names_in_tar_are_checked() {
     let mut message = cfb::CompoundFile::create(Cursor::new(Vec::new())).unwrap();
     let storage = "/__attach_version1.0_#00000000";
