@@ -24,10 +24,9 @@ impl Pids {
     pub(super) fn owner(&self, address: SocketAddr, to: SocketAddr) -> Option<usize> {
         let (address, to) = (hex(address)?, hex(to)?);
         let table = fs::read_to_string("/proc/net/tcp").ok()?;
-        let inode = table.lines().find_map(|line| {
-            let fields: Vec<_> = line.split_whitespace().collect();
-            (*fields.get(1)? == address && *fields.get(2)? == to).then(|| fields.get(9).copied())?
-        })?;
+        // The table has thousands of rows during a test run, so only the matching one is split.
+        let (_, row) = table.split_once(&format!(" {address} {to} "))?;
+        let inode = row.split_whitespace().nth(6)?;
         let wanted = format!("socket:[{inode}]");
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
         all.into_iter().find(|(_, pid)| has(*pid, &wanted)).map(|(node, _)| node)
