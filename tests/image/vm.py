@@ -2,6 +2,7 @@
 
 KVM only where it works; no network but what a test asks for. The serial line is read all the time: unread, it stalls
 the guest. A guest that starts again ends its QEMU (a warm reset costs a minute without KVM) and is started anew."""
+import atexit
 import codecs
 import os
 import re
@@ -90,6 +91,8 @@ class Machine:
         # Python ignores the signal of a file that may not grow; so does QEMU then, and its guest has a disk that fails
         self.process = subprocess.Popen(command + self.extra + list(extra), stdin=subprocess.DEVNULL,
                                         stdout=self.errors, stderr=self.errors, restore_signals=False)
+        # A scenario that fails before it can clean up must not leave its emulator running.
+        atexit.register(self.process.kill)
         self.serial = socket.socket(socket.AF_UNIX)
         for _ in range(100):
             try:
