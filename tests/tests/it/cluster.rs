@@ -289,14 +289,23 @@ fn what_root_lets_join_belongs_to_whom_the_folder_belongs_to() {
     }
 }
 
+/// Changes a setting in preparation for a test. Settings are read-only while a new cluster elects a leader.
+fn configure(cluster: &TestCluster, key: &str, value: &str) {
+    wait(PATIENCE, || {
+        let output = cluster.node(1).command(["setting", "set", key, value])?;
+        ensure!(output.status.success(), "{output:?}");
+        Ok(())
+    })
+    .unwrap();
+}
+
 #[test]
 fn the_death_of_a_leader_and_a_cut_off_node_cost_nothing_that_was_acknowledged() {
     let more_node_toml = format!("dns = '{}'\n", no_names().unwrap());
     let options = ClusterOptions { more_node_toml, ..ClusterOptions::nodes(3) };
     let mut cluster = TestCluster::with(options).unwrap();
     // the clients stand for a gateway: what it brings is judged by where that had it from
-    let trust = ["setting", "set", "smtp.trusted_networks", "127.0.0.0/8"];
-    assert!(cluster.node(1).command(trust).unwrap().status.success());
+    configure(&cluster, "smtp.trusted_networks", "127.0.0.0/8");
     let options = LoadOptions::default();
     let load = Load::start(&cluster, options.clone()).unwrap();
     load.wait_for(100, PATIENCE).unwrap();
@@ -347,13 +356,7 @@ fn the_death_of_a_leader_and_a_cut_off_node_cost_nothing_that_was_acknowledged()
 #[test]
 fn a_session_survives_the_leader_of_its_store_whose_vote_another_node_gets_after_the_set_time() {
     let mut cluster = TestCluster::start(4).unwrap();
-    let setting = ["setting", "set", "cluster.replace_after_seconds", "30"];
-    wait(PATIENCE, || {
-        let output = cluster.node(1).command(setting)?;
-        ensure!(output.status.success(), "{output:?}");
-        Ok(())
-    })
-    .unwrap();
+    configure(&cluster, "cluster.replace_after_seconds", "30");
     assert!(deliver(&cluster, 1, "anna", "before").starts_with("250"));
     let dead = cluster.wait_for_leader(1, 1, |_| true).unwrap();
     let other = if dead == 2 { 3 } else { 2 };
