@@ -18,6 +18,9 @@ const NODES_IN_CODE: usize = 3;
 const ADDRESSES_IN_CODE: usize = 4;
 /// Shortest life of an invite.
 const SHORTEST: Duration = Duration::from_secs(60);
+/// How long an invite waits for a node that has just started to register its addresses, and how often it checks.
+const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(10);
+const REGISTRATION_POLL: Duration = Duration::from_millis(20);
 
 /// The handle that the API gets.
 pub(in crate::run) struct Control(pub(super) Arc<Cluster>);
@@ -45,6 +48,7 @@ impl Cluster {
         let (mut id, mut secret) = ([0; 16], [0; 16]);
         random.fill(&mut id);
         random.fill(&mut secret);
+        self.wait_until_registered().await;
         let addresses = self.addresses_for_code();
         if addresses.is_empty() {
             return Err(ClusterError::Refused(
@@ -68,6 +72,16 @@ impl Cluster {
         self.parts.directory.change(actor, Change::PutInvite(invite)).await.map_err(changed)?;
         let id = Uuid::from_bytes(id);
         Ok(NewInvite { id, code: code.to_string(), expires: expires.0, addresses })
+    }
+
+    /// A new node serves its API shortly before it has registered its addresses in the directory.
+    async fn wait_until_registered(&self) {
+        let clock = &self.parts.env.clock;
+        let deadline = clock.monotonic() + REGISTRATION_TIMEOUT;
+        let is_reachable = self.own_peer().is_some_and(|own| !own.addresses.is_empty());
+        while is_reachable && self.addresses_for_code().is_empty() && clock.monotonic() < deadline {
+            clock.sleep(REGISTRATION_POLL).await;
+        }
     }
 
     /// This node's addresses first, then those of others that answer.
