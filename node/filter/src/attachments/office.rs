@@ -26,7 +26,9 @@ pub(super) fn is_part(name: &str) -> bool {
         &["_rels/", "customxml/", "docprops/", "ppt/", "visio/", "word/", "xl/"];
     let name = name.to_ascii_lowercase();
     let is_in_folder = FOLDERS.iter().any(|folder| name.starts_with(folder));
-    name == "[content_types].xml" || (is_in_folder && !name.contains("/embeddings/"))
+    // Charts may keep their data in an .xlsb workbook, whose extension alone would count as macros.
+    let is_object = name.contains("/embeddings/") && !name.ends_with(".xlsb");
+    name == "[content_types].xml" || (is_in_folder && !is_object)
 }
 
 /// What a part of a file since 2007 says (ECMA-376 part 2).

@@ -234,6 +234,7 @@ fn objects_that_are_embedded_in_office_files_are_checked() {
         ("a script in Word 97", object("run.bat", b"x"), Some(Program)),
         ("a bitmap", compound("/\u{1}Ole10Native", b"\x06\0\0\0BM\0\0\0\0"), None),
         ("the data of a chart", document("Sheet1.xlsx", &workbook("xl/workbook.xml")), None),
+        ("binary chart data", document("Sheet1.xlsb", &workbook("xl/workbook.bin")), None),
         ("macros", document("Sheet1.xlsx", &workbook("xl/vbaProject.bin")), Some(Macros)),
         ("macros in Word 97", compound("/Package", &workbook("xl/vbaProject.bin")), Some(Macros)),
     ] {
