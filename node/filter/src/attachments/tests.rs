@@ -194,6 +194,8 @@ fn files_that_are_uuencoded_in_plain_text_are_checked() {
         (file("letter.pdf", program.replace('`', " ").trim_end()), vec!["letter.pdf"]),
         (file("a.txt", hello) + &file("my setup.exe", hello), vec!["my setup.exe"]),
         (file("a.txt", hello), vec![]),
+        (format!("begin 644 truncated.pdf\r\n{program}\r\n"), vec!["truncated.pdf"]),
+        ("begin 100 days at example.com\r\nBEST REGARDS\r\nBob\r\n".to_owned(), vec![]),
         ("begin 100 days at example.com\r\nand tell us about them.\r\n".to_owned(), vec![]),
     ] {
         let files = look(text(body.clone()).as_bytes());
@@ -201,7 +203,7 @@ fn files_that_are_uuencoded_in_plain_text_are_checked() {
         assert!(files.iter().all(|file| file.kind == Kind::Program), "{body}");
     }
     for data in crate::fuzz::mutated(file("a.txt", program).as_bytes(), 2_000) {
-        let decoded: usize = uuencode::files(&data).iter().map(|(_, content)| content.len()).sum();
+        let decoded: usize = uuencode::files(&data).map(|(_, content)| content.len()).sum();
         assert!(decoded <= data.len(), "{data:?}");
     }
 }

@@ -1,22 +1,25 @@
 //! Files that are uuencoded within plain text. Outlook and Thunderbird show them as attachments, although MIME has no part for them.
 
-/// The name and content of each file in the text. A `begin` line without data is ordinary prose.
-pub(super) fn files(text: &[u8]) -> Vec<(String, Vec<u8>)> {
-    let mut files = Vec::new();
+/// The name and content of each file in the text.
+///
+/// Prose can contain a `begin` line followed by capitals, so a file needs its `end` line or one complete data line.
+pub(super) fn files(text: &[u8]) -> impl Iterator<Item = (String, Vec<u8>)> {
     let lines = text.split(|byte| *byte == b'\n');
     let mut lines = lines.map(|line| line.strip_suffix(b"\r").unwrap_or(line)).peekable();
-    while let Some(line) = lines.next() {
-        let Some(name) = file_name(line) else { continue };
-        let mut content = Vec::new();
-        while let Some(bytes) = lines.peek().and_then(|line| decode_line(line)) {
-            content.extend(bytes);
-            lines.next();
+    std::iter::from_fn(move || {
+        loop {
+            let name = lines.find_map(file_name)?;
+            let (mut content, mut has_complete_line) = (Vec::new(), false);
+            while let Some(line) = lines.next_if(|line| is_data(line)) {
+                has_complete_line |= is_complete(line);
+                content.extend(decode_line(line));
+            }
+            let has_end = lines.peek().is_some_and(|line| line.trim_ascii_end() == b"end");
+            if !content.is_empty() && (has_end || has_complete_line) {
+                return Some((name, content));
+            }
         }
-        if !content.is_empty() {
-            files.push((name, content));
-        }
-    }
-    files
+    })
 }
 
 /// Parses `begin MODE NAME`.
@@ -27,14 +30,25 @@ fn file_name(line: &[u8]) -> Option<String> {
     Some(String::from_utf8_lossy(name.trim_ascii()).into_owned())
 }
 
-/// Decodes one data line. Its first character gives the number of bytes; trailing spaces may have been removed in transit.
-fn decode_line(line: &[u8]) -> Option<Vec<u8>> {
-    if !line.iter().all(|byte| (b' '..=b'`').contains(byte)) {
-        return None;
-    }
-    let sextet = |at: usize| line.get(at).map_or(0, |byte| u32::from(byte - b' ') & 63);
+fn is_data(line: &[u8]) -> bool {
+    line.iter().all(|byte| (b' '..=b'`').contains(byte))
+}
+
+/// The value of a character of a data line. Trailing spaces, which stand for zero, may have been removed in transit.
+fn sextet(line: &[u8], at: usize) -> u32 {
+    line.get(at).map_or(0, |byte| u32::from(byte - b' ') & 63)
+}
+
+/// Whether the line has room for the number of bytes that its first character announces.
+fn is_complete(line: &[u8]) -> bool {
+    let length = sextet(line, 0) as usize;
+    length > 0 && line.len() > (length * 4).div_ceil(3)
+}
+
+fn decode_line(line: &[u8]) -> impl Iterator<Item = u8> {
     // The output is never longer than the input, whatever length a line claims.
-    let length = (sextet(0) as usize).min(line.len());
-    let group = |index: usize| (1..=4).fold(0, |bits, at| (bits << 6) | sextet(index * 4 + at));
-    Some((0..length).map(|at| group(at / 3).to_be_bytes()[1 + at % 3]).collect())
+    let length = (sextet(line, 0) as usize).min(line.len());
+    let group =
+        |index: usize| (1..=4).fold(0, |bits, at| (bits << 6) | sextet(line, index * 4 + at));
+    (0..length).map(move |at| group(at / 3).to_be_bytes()[1 + at % 3])
 }
