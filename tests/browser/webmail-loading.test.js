@@ -188,3 +188,35 @@ test("whoever comes next finds nothing of the last one, however the sign-on ende
   await until(async () => !(await names()).includes(drafts));
   await finish(chen);
 });
+
+test("a message that arrives between a list and its headers is shown", async () => {
+  const anna = await reader(browser, "anna");
+  const { page } = anna;
+  // The test takes the place of the tab that listens for push events, so that it decides when they arrive.
+  await page.addInitScript(() => window === top && void navigator.locks.request("posthouse-news", () => new Promise(() => undefined)));
+  await anna.put("inbox", { subject: "Present" });
+  const first = page.waitForRequest(API);
+  await anna.visit();
+  await anna.row(/Present/).waitFor();
+  const [[, { accountId }]] = (await first).postDataJSON().methodCalls;
+  const push = () => page.evaluate((id) => new BroadcastChannel("posthouse-news").postMessage({ [id]: { Email: "changed" } }), accountId);
+
+  let hasArrived = false;
+  await page.route(API, async (route) => {
+    if (hasArrived) return route.fallback();
+    const request = route.request().postDataJSON();
+    // An unknown state makes the page load the list again, and then the headers in a second request.
+    for (const [method, args] of request.methodCalls) if (method === "Email/changes") args.sinceState = "unknown";
+    if (request.methodCalls[0][0] === "Email/get") {
+      hasArrived = true;
+      await anna.put("inbox", { subject: "In between" });
+    }
+    await route.fallback({ postData: JSON.stringify(request) });
+  });
+  await anna.put("inbox", { subject: "Before the list" });
+  await push();
+  await anna.row(/Before the list/).waitFor();
+  await push();
+  await anna.row(/In between/).waitFor();
+  await finish(anna);
+});

@@ -77,6 +77,8 @@ interface Overlay { change: Change; stored: number }
 export class Account {
   /** Of `Email`, from which changes are asked for. */
   state?: string;
+  /** Whether `state` came from `Email/changes`. One that came with headers can be newer than the lists. */
+  isSynchronized = false;
   /** What was asked for before this tick is shown until it has been asked for again. */
   freshSince = 1;
   /** Why there are no folders. */

@@ -137,7 +137,8 @@ async function follow(account: Account) {
     account.freshSince = tick();
   }
   const hasNew = !isTold || changes.created.length > 0;
-  const hasAny = hasNew || changes.updated.length + changes.destroyed.length > 0;
+  const hasAny = hasNew || !account.isSynchronized || changes.updated.length + changes.destroyed.length > 0;
+  account.isSynchronized = !!isTold;
   for (const listing of listings.values()) {
     // a message that is read stays among the results of a search for unread ones
     if (listing.account === account && (listing.source.folder ? hasAny : hasNew)) listing.outdate();
