@@ -340,7 +340,7 @@ impl Starter {
         let token =
             LocalToken::create(&node.layout.data).context("the data folder cannot be written")?;
         let (metrics, groups) = (node.metrics.clone(), groups(parts));
-        let ready = ready(groups.clone());
+        let ready = ready(except_stopped_by_full_disk(groups.clone()));
         let silent = node.open.silent.clone();
         let shown = tls.clone();
         let backups = Backups::new(parts.clone(), node.layout.clone(), node.config);
@@ -491,8 +491,10 @@ fn resolver(config: &NodeConfig) -> Result<posthouse_smtp::Resolver> {
     resolver.map_err(|error| anyhow::anyhow!("the DNS configuration cannot be used: {error}"))
 }
 
+type Groups = Arc<dyn Fn() -> Vec<GroupStatus> + Send + Sync>;
+
 /// State of all groups of this node.
-fn groups(parts: &Parts) -> Arc<dyn Fn() -> Vec<GroupStatus> + Send + Sync> {
+fn groups(parts: &Parts) -> Groups {
     let (directory, stores) = (parts.directory.clone(), parts.stores.clone());
     Arc::new(move || {
         let local = stores.local();
@@ -501,10 +503,13 @@ fn groups(parts: &Parts) -> Arc<dyn Fn() -> Vec<GroupStatus> + Send + Sync> {
     })
 }
 
+/// The HTTP service reports a full disk separately, so that `/readyz?exclude=disk` can ignore it.
+fn except_stopped_by_full_disk(groups: Groups) -> Groups {
+    Arc::new(move || groups().into_iter().filter(|group| !group.stopped_by_full_disk).collect())
+}
+
 /// Not ready: a group has no leader, or acknowledges nothing because of its disk.
-fn ready(
-    groups: Arc<dyn Fn() -> Vec<GroupStatus> + Send + Sync>,
-) -> Arc<dyn Fn() -> Result<(), String> + Send + Sync> {
+fn ready(groups: Groups) -> Arc<dyn Fn() -> Result<(), String> + Send + Sync> {
     Arc::new(move || {
         for group in groups() {
             if let Some(reason) = group.failed {

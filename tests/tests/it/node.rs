@@ -356,26 +356,45 @@ impl Drop for SmallDisk {
 
 #[test]
 fn a_full_disk_defers_mail_keeps_what_was_there_and_recovers() {
+    check_full_disk(|_| {});
+}
+
+/// A change that is in the Raft log when the disk fills up usually stops the directory's database.
+#[test]
+fn a_full_disk_during_directory_changes_is_survived_in_the_same_way() {
+    check_full_disk(|node| {
+        let add = |number: u32| node.json(["alias", "add", &format!("alias{number}"), "anna"]);
+        let error = (0..10_000).find_map(|number| add(number).err()).expect("no change failed");
+        assert!(format!("{error:#}").contains("full"), "{error:#}");
+    });
+}
+
+/// Fills the disk of a node while `meanwhile` runs, checks what the node does, and frees the space again.
+fn check_full_disk(meanwhile: impl FnOnce(&TestNode)) {
     let disk = SmallDisk::new(700);
     let data = disk.path().join("data");
-    let node = TestNode::with(NodeOptions { data: Some(data), ..NodeOptions::default() }).unwrap();
-    let deliver = |id: &str| {
+    let mut node =
+        TestNode::with(NodeOptions { data: Some(data), ..NodeOptions::default() }).unwrap();
+    let deliver = |node: &TestNode, id: &str| {
         Smtp::connect(node.port("smtp"))
             .unwrap()
             .deliver("anna@example.test", &message(id))
             .unwrap()
     };
-    assert!(deliver("before").starts_with("250"));
+    assert!(deliver(&node, "before").starts_with("250"));
     let ballast = disk.path().join("ballast");
     // fills what is left; the copy fails at the end, as it should
-    let _ = Command::new("cp")
+    let mut filling = Command::new("cp")
         .arg("/dev/zero")
         .arg(&ballast)
         .stderr(std::process::Stdio::null())
-        .status();
+        .spawn()
+        .unwrap();
+    meanwhile(&node);
+    filling.wait().unwrap();
     let deadline = Instant::now() + Duration::from_secs(30);
     let refused = loop {
-        let reply = deliver("while full");
+        let reply = deliver(&node, "while full");
         if reply.starts_with('4') || Instant::now() > deadline {
             break reply;
         }
@@ -389,15 +408,15 @@ fn a_full_disk_defers_mail_keeps_what_was_there_and_recovers() {
     assert_eq!(node.get("/readyz?exclude=disk").unwrap(), "ready\n");
     check_sign_in_on_a_full_disk(&node, problem);
     fs::remove_file(&ballast).unwrap();
-    let deadline = Instant::now() + Duration::from_secs(30);
-    loop {
-        let reply = deliver("after");
-        if reply.starts_with("250") {
-            break;
-        }
-        assert!(Instant::now() < deadline, "it does not recover: {reply}\n{}", node.log());
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    // A node whose database stopped restarts, and then listens on other ports.
+    let recovered = wait(Duration::from_secs(30), || {
+        node.find_services()?;
+        anyhow::ensure!(readiness(&node) == "ready\n", "it does not recover");
+        Ok(())
+    });
+    recovered.unwrap_or_else(|error| panic!("{error}\n{}", node.log()));
+    let reply = deliver(&node, "after");
+    assert!(reply.starts_with("250"), "{reply}\n{}", node.log());
     let ids = imap(&node, "anna").message_ids("INBOX").unwrap();
     assert!(ids.contains(&"after".to_owned()), "{ids:?}");
     node.wait_for_health(problem, false, "posthouse_disk_full 0").unwrap();
