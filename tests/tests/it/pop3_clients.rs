@@ -86,6 +86,14 @@ fn maildir(node: &TestNode, name: &str) -> Result<PathBuf> {
     Ok(folder)
 }
 
+/// Root's instances of fetchmail share one lock file unless each is given its own.
+fn fetchmail(node: &TestNode, rc: &Path) -> Command {
+    let mut command = program(node, "fetchmail");
+    command.arg("-v").arg("-f").arg(rc).env("FETCHMAILHOME", node.scratch());
+    command.arg("--pidfile").arg(node.scratch().join("fetchmail.pid"));
+    command
+}
+
 #[test]
 fn curl_lists_fetches_and_deletes_under_tls_only() -> Result<()> {
     let node = TestNode::start()?;
@@ -129,9 +137,7 @@ fn fetchmail_takes_everything_once_and_leaves_nothing() -> Result<()> {
     );
     let rc = file(&node, "fetchmailrc", &rc)?;
     for expected in [5, 5] {
-        let mut fetchmail = program(&node, "fetchmail");
-        fetchmail.arg("-v").arg("-f").arg(&rc).env("FETCHMAILHOME", node.scratch());
-        let printed = text(&run(&mut fetchmail, "")?);
+        let printed = text(&run(&mut fetchmail(&node, &rc), "")?);
         ensure!(fetched(&out)? == expected, "{printed}");
     }
     ensure!(left(&node, &format!("anna:{PASSWORD}"))? == 0);
@@ -285,9 +291,7 @@ fn with_ticket(lab: &AdLab, ccache: &str) -> Result<()> {
         out.display()
     );
     let rc = file(&node, "fetchmailrc", &rc)?;
-    let mut fetchmail = program(&node, "fetchmail");
-    fetchmail.arg("-v").arg("-f").arg(&rc).env("FETCHMAILHOME", node.scratch());
-    let printed = text(&run(fetchmail.env("KRB5CCNAME", ccache), "")?);
+    let printed = text(&run(fetchmail(&node, &rc).env("KRB5CCNAME", ccache), "")?);
     ensure!(fetched(&out)? == 2, "fetchmail: {printed}\n{}", node.log());
     Ok(())
 }
