@@ -117,7 +117,8 @@ fn a_computer_outside_gets_tickets_through_the_proxy_and_nothing_else_passes() {
             ("not wrapped", b"\x6a\x03\x02\x01\x05".to_vec(), "400"),
             ("an AP-REQ", wrapped(b"\x6e\x03\x02\x01\x05", &outside.realm), "400"),
             ("another realm", wrapped(b"\x6a\x03\x02\x01\x05", "ELSEWHERE.TEST"), "403"),
-            ("something long", vec![0x30; 200_000], "413"),
+            // curl 7.88 loses an HTTP/2 response that arrives while it is still sending, so the limit is passed by the last byte.
+            ("something long", vec![0x30; posthouse_auth::MAX_KDC_MESSAGE + 1024 + 1], "413"),
         ] {
             let status = posted(&node, "bytes", &bytes).await?;
             ensure!(status == answer, "{what}: {status}");
