@@ -346,6 +346,33 @@ impl SmallDisk {
     fn path(&self) -> &Path {
         self.0.path()
     }
+
+    fn fill(&self) {
+        // The copy fails at the end, as it should.
+        let _ = Command::new("cp").arg("/dev/zero").arg(self.path().join("ballast")).output();
+    }
+
+    /// Takes all free space away at once. The kernel refuses the new size if the contents have grown meanwhile.
+    fn fill_suddenly(&self) {
+        let shrink = || {
+            let df = Command::new("df").args(["-B1", "--output=used"]).arg(self.path()).output()?;
+            self.resize(String::from_utf8(df.stdout)?.lines().last().unwrap_or_default().trim())
+        };
+        wait(Duration::from_secs(10), shrink).unwrap();
+        self.fill();
+    }
+
+    fn free(&self, megabytes: u32) {
+        fs::remove_file(self.path().join("ballast")).unwrap();
+        self.resize(&format!("{megabytes}m")).unwrap();
+    }
+
+    fn resize(&self, size: &str) -> anyhow::Result<()> {
+        let options = format!("remount,size={size}");
+        let status = Command::new("mount").args(["-o", &options]).arg(self.path()).status()?;
+        anyhow::ensure!(status.success(), "the disk cannot be resized to {size}");
+        Ok(())
+    }
 }
 
 impl Drop for SmallDisk {
@@ -356,21 +383,22 @@ impl Drop for SmallDisk {
 
 #[test]
 fn a_full_disk_defers_mail_keeps_what_was_there_and_recovers() {
-    check_full_disk(|_| {});
+    check_full_disk(|_, disk| disk.fill());
 }
 
-/// A change that is in the Raft log when the disk fills up usually stops the directory's database.
+/// The Raft log checks the free space once a second. A change that it accepts in between stops the directory's database.
 #[test]
-fn a_full_disk_during_directory_changes_is_survived_in_the_same_way() {
-    check_full_disk(|node| {
+fn a_full_disk_that_stops_the_directory_is_survived_in_the_same_way() {
+    check_full_disk(|node, disk| {
+        disk.fill_suddenly();
         let add = |number: u32| node.json(["alias", "add", &format!("alias{number}"), "anna"]);
-        let error = (0..10_000).find_map(|number| add(number).err()).expect("no change failed");
+        let error = (0..100).find_map(|number| add(number).err()).expect("no change failed");
         assert!(format!("{error:#}").contains("full"), "{error:#}");
     });
 }
 
-/// Fills the disk of a node while `meanwhile` runs, checks what the node does, and frees the space again.
-fn check_full_disk(meanwhile: impl FnOnce(&TestNode)) {
+/// Checks what a node does after `fill` has left no space on its disk, and that it recovers.
+fn check_full_disk(fill: impl FnOnce(&TestNode, &SmallDisk)) {
     let disk = SmallDisk::new(700);
     let data = disk.path().join("data");
     let mut node =
@@ -382,16 +410,7 @@ fn check_full_disk(meanwhile: impl FnOnce(&TestNode)) {
             .unwrap()
     };
     assert!(deliver(&node, "before").starts_with("250"));
-    let ballast = disk.path().join("ballast");
-    // fills what is left; the copy fails at the end, as it should
-    let mut filling = Command::new("cp")
-        .arg("/dev/zero")
-        .arg(&ballast)
-        .stderr(std::process::Stdio::null())
-        .spawn()
-        .unwrap();
-    meanwhile(&node);
-    filling.wait().unwrap();
+    fill(&node, &disk);
     let deadline = Instant::now() + Duration::from_secs(30);
     let refused = loop {
         let reply = deliver(&node, "while full");
@@ -407,7 +426,7 @@ fn check_full_disk(meanwhile: impl FnOnce(&TestNode)) {
     assert!(readiness(&node).starts_with(&format!("not ready\n{problem}\n")));
     assert_eq!(node.get("/readyz?exclude=disk").unwrap(), "ready\n");
     check_sign_in_on_a_full_disk(&node, problem);
-    fs::remove_file(&ballast).unwrap();
+    disk.free(700);
     // A node whose database stopped restarts, and then listens on other ports.
     let recovered = wait(Duration::from_secs(30), || {
         node.find_services()?;
