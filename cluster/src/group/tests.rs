@@ -89,6 +89,9 @@ async fn voters(count: u64) -> (Switch, Vec<Member>) {
         leader.add_learner(NodeId(id)).await.unwrap();
     }
     leader.set_voters((1..=count).map(NodeId).collect()).await.unwrap();
+    // A member that learns of the term during `submit` proposes the command again, and the ledger does not detect repetitions.
+    let knows_leader = |member: &Member| member.group.watch().borrow().leader.is_some();
+    until("all know the leader", async || members.iter().all(knows_leader)).await;
     (switch, members)
 }
 
