@@ -4,9 +4,11 @@
 use posthouse_filter::sender::SpfRecord;
 
 const SEEDS: &[&str] =
-    &["v=spf1 mx a:%{d2r}.x.test/24//64 ip4:192.0.2.0/24 -all", "v=spf1 exists:%{ir}.%{v}.x.test redirect=%{o}"];
+    &["mx a:%{d2r}.x.test/24//64 ip4:192.0.2.0/24 -all", "exists:%{ir}.%{v}.x.test redirect=%{o}"];
 
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
-    let spaced = [data, b"  "].concat();
-    assert_eq!(SpfRecord::parse(data), SpfRecord::parse(&spaced), "spaces at the end say nothing");
+    // The parser is called only for texts that begin with the version.
+    let record = [b"v=spf1 ", data].concat();
+    let spaced = [&record[..], b"  "].concat();
+    assert_eq!(SpfRecord::parse(&record), SpfRecord::parse(&spaced), "spaces at the end say nothing");
 });
