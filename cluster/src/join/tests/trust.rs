@@ -12,7 +12,8 @@ use crate::{
     Environment, NodeId,
     authority::{Authority, NodeKey, VALIDITY},
     join::{Admission, InviteCode, JoinError, JoinRefusal, JoinRequest, knock},
-    link::tests::support::{Maker, PASS, Relay, TWICE, TestNode, authority, wrong_clock},
+    link::tests::support::{Maker, PASS, Relay, TWICE, TestNode, authority, until, wrong_clock},
+    network::Network,
 };
 
 const SECRET: [u8; 16] = *b"sixteen secrets!";
@@ -81,6 +82,7 @@ async fn a_node_with_a_code_gets_in_and_its_certificate_is_believed() {
     let node = Maker { key: scene.key.clone(), ..Maker::new(&scene.authority) }.make(7).await;
     node.links.set_peers(admission.peers);
     scene.member.links.set_peers(vec![node.peer()]);
+    until("the link", || node.links.peers()[0].reachable).await;
     assert_eq!(node.ask(NodeId(1), b"x").await.unwrap(), &b"x"[..]);
 }
 

@@ -33,6 +33,7 @@ async fn two_hundred_strangers_do_not_keep_a_peer_out() {
     let second = Maker::new(&authority).make(2).await;
     let nodes = [first, second];
     introduce(&nodes);
+    until("all links", || nodes.iter().all(|node| node.links.all_up())).await;
     nodes[1].ask(NodeId(1), b"x").await.unwrap();
     nodes[0].ask(NodeId(2), b"x").await.unwrap();
     drop(strangers);

@@ -236,6 +236,7 @@ pub(crate) async fn with_relay() -> (Vec<TestNode>, Relay) {
     let relay = Relay::to(second.address()).await;
     first.links.set_peers(vec![second.peer_at(relay.address)]);
     second.links.set_peers(vec![first.peer()]);
+    until("the link", || first.links.all_up()).await;
     first.ask(NodeId(2), b"x").await.unwrap();
     (vec![first, second], relay)
 }
