@@ -12,7 +12,7 @@ use openraft::{raft::VoteRequest, vote::leader_id_adv::LeaderId};
 use crate::{
     Environment, ForceError, Group, GroupId, GroupSpec, MemberError, Node, NodeId, NodeOptions,
     ProposeError,
-    common::{Ledger, ledger_path},
+    common::{Ledger, ledger_path, with_request_id},
     log::LogOptions,
     network::{LinkError, Service},
     raft::{LogId, Vote, timing::Timing, wire::Question},
@@ -89,7 +89,6 @@ async fn voters(count: u64) -> (Switch, Vec<Member>) {
         leader.add_learner(NodeId(id)).await.unwrap();
     }
     leader.set_voters((1..=count).map(NodeId).collect()).await.unwrap();
-    // A member that learns of the term during `submit` proposes the command again, and the ledger does not detect repetitions.
     let knows_leader = |member: &Member| member.group.watch().borrow().leader.is_some();
     until("all know the leader", async || members.iter().all(knows_leader)).await;
     (switch, members)
@@ -104,7 +103,7 @@ async fn until(what: &str, mut reached: impl AsyncFnMut() -> bool) {
 }
 
 fn word(word: &'static str) -> Bytes {
-    Bytes::from_static(word.as_bytes())
+    with_request_id(word.as_bytes())
 }
 
 /// The member that leads.
@@ -205,10 +204,7 @@ async fn a_leader_that_stops_hands_over_first() {
     stopped.await.unwrap().unwrap();
     switch.forget(1);
     members[2].group.read_barrier().await.unwrap();
-    let mut content = members[2].content();
-    // it may have been proposed twice while the leaders changed: commands carry ids for that
-    content.dedup();
-    assert_eq!(content, [b"one", b"two"]);
+    assert_eq!(members[2].content(), [b"one", b"two"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -370,16 +366,17 @@ async fn a_group_is_forgotten_for_good() {
 
 const BLOCK: usize = 100 << 10;
 
-async fn propose_blocks(group: &Group, count: u8) {
+/// Uses `submit`, because a leader restarts Raft to purge entries that an absent member has not received.
+async fn submit_blocks(group: &Group, count: u8) {
     for number in 0..count {
-        group.propose(Bytes::from(vec![number; BLOCK])).await.unwrap();
+        group.submit(with_request_id(&vec![number; BLOCK])).await.unwrap();
     }
 }
 
 /// A leader without followers whose log begins behind `count` blocks.
 async fn without_log(switch: &Switch, count: u8) -> Member {
     let member = Member::start(switch, 1).await;
-    propose_blocks(&member.group, count).await;
+    submit_blocks(&member.group, count).await;
     member.group.checkpoint().await.unwrap();
     member
 }
@@ -446,7 +443,7 @@ async fn a_copy_that_is_kept_is_not_taken_for_a_newer_checkpoint() {
     let second = Member::start(&switch, 2).await;
     first.group.add_learner(NodeId(2)).await.unwrap();
     until("the copy is there", async || second.content().len() == 20).await;
-    propose_blocks(&first.group, 3).await;
+    submit_blocks(&first.group, 3).await;
     first.group.checkpoint().await.unwrap();
     // gets the copy that was made for the second one, and what came since by the log
     let third = Member::start(&switch, 3).await;
@@ -464,14 +461,16 @@ async fn a_member_that_stays_away_does_not_hold_the_log_up() {
     let first = Member::start_with(&switch, 1, folder, small).await;
     let second = Member::start(&switch, 2).await;
     first.group.add_learner(NodeId(2)).await.unwrap();
-    propose_blocks(&first.group, 1).await;
+    submit_blocks(&first.group, 1).await;
     second.group.read_barrier().await.unwrap();
     switch.fail(2, Some(Failure::Refuses));
-    let start = || first.group.inner.engine.state(GROUP).first;
-    for _ in 0..4 {
-        propose_blocks(&first.group, 30).await;
-    }
-    until("the log is let go", async || start() > 100).await;
+    submit_blocks(&first.group, 120).await;
+    // The log may keep six segments of ten blocks. How much less it keeps depends on when it was last purged.
+    let retained = || {
+        let first_index = first.group.inner.engine.state(GROUP).first;
+        first.group.status().applied.saturating_sub(first_index)
+    };
+    until("the log is purged", async || retained() < 70).await;
     until("it leads on", async || first.group.leads()).await;
     switch.fail(2, None);
     until("all is there", async || second.content().len() == 121).await;

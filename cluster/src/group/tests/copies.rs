@@ -57,7 +57,7 @@ async fn a_group_goes_on_while_a_copy_for_another_member_is_made() {
     let slow = Slow { ledger, gate: gate.clone(), begun: begun.clone() };
     let spec = GroupSpec { id: GROUP, name: "slow".into(), bootstrap: true };
     let group = node.start_group(spec, Box::new(slow)).await.unwrap();
-    propose_blocks(&group, 20).await;
+    submit_blocks(&group, 20).await;
     group.checkpoint().await.unwrap();
     let second = Member::start(&switch, 2).await;
     group.add_learner(NodeId(2)).await.unwrap();

@@ -1,7 +1,10 @@
 //! A state machine over SQLite that counts, shared by the tests of this crate.
 #![allow(dead_code, missing_docs, unreachable_pub, clippy::unwrap_used)]
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    sync::atomic::{AtomicI64, Ordering},
+};
 
 use bytes::Bytes;
 use posthouse_cluster::{
@@ -11,7 +14,7 @@ use posthouse_cluster::{
 };
 
 const STEPS: &[Migration] = &[Migration::Changes(
-    "CREATE TABLE entry (position INTEGER PRIMARY KEY, data BLOB NOT NULL) STRICT",
+    "CREATE TABLE entry (position INTEGER PRIMARY KEY, request INTEGER UNIQUE, data BLOB NOT NULL) STRICT",
 )];
 
 /// A command at which the state machine fails, as at a broken disk.
@@ -19,7 +22,22 @@ pub const POISON: &[u8] = b"poison";
 /// A command that makes SQLite report a full disk.
 pub const OVERFLOW: &[u8] = b"overflow";
 
-/// Keeps every command; the answer is how many there are.
+const REQUEST_ID_MARK: &[u8] = b"\0request";
+
+/// Gives a command a new request id. The ledger stores it once, however often `Group::submit` proposes it.
+pub fn with_request_id(data: &[u8]) -> Bytes {
+    static NEXT: AtomicI64 = AtomicI64::new(0);
+    [REQUEST_ID_MARK, &NEXT.fetch_add(1, Ordering::Relaxed).to_le_bytes(), data].concat().into()
+}
+
+fn split_request_id(command: &[u8]) -> (Option<i64>, &[u8]) {
+    match command.strip_prefix(REQUEST_ID_MARK).and_then(<[u8]>::split_first_chunk) {
+        Some((id, data)) => (Some(i64::from_le_bytes(*id)), data),
+        None => (None, command),
+    }
+}
+
+/// Stores every command whose request id is absent or new, and answers with the number of stored commands.
 pub struct Ledger(Database);
 
 impl Ledger {
@@ -42,11 +60,13 @@ impl StateMachine for Ledger {
             }
             if command.data == OVERFLOW {
                 transaction.query_row("PRAGMA max_page_count = 1", [], |_| Ok(()))?;
-                transaction.execute("INSERT INTO entry VALUES (-1, zeroblob(1000000))", [])?;
+                transaction
+                    .execute("INSERT INTO entry VALUES (-1, NULL, zeroblob(1000000))", [])?;
             }
-            transaction
-                .prepare_cached("INSERT INTO entry (position, data) VALUES (?1, ?2)")?
-                .execute((command.index as i64, &command.data[..]))?;
+            let (request, data) = split_request_id(&command.data);
+            // Only the request id is exempt: a log entry that is applied twice must fail.
+            let insert = "INSERT INTO entry VALUES (?1, ?2, ?3) ON CONFLICT (request) DO NOTHING";
+            transaction.prepare_cached(insert)?.execute((command.index as i64, request, data))?;
             let count: i64 = transaction
                 .prepare_cached("SELECT count(*) FROM entry")?
                 .query_row([], |row| row.get(0))?;
