@@ -117,10 +117,10 @@ async fn a_node_that_was_away_during_the_rotation_is_refused_until_it_has_a_new_
     let nodes = nodes(&old, 2).await;
     let new = authority();
     let away = Maker::new(&old).make(3).await;
-    away.links.set_peers(vec![nodes[0].peer()]);
     trust(&nodes[0], &[&new]);
     nodes[0].links.set_certificate(certify(&new, &nodes[0])).unwrap();
     nodes[0].links.set_peers(vec![away.peer()]);
+    away.links.set_peers(vec![nodes[0].peer()]);
     let problem = away.problem_of(NodeId(1)).await;
     assert!(problem.contains("authority"), "{problem}");
     trust(&away, &[&new]);

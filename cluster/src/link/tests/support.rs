@@ -76,10 +76,14 @@ impl Handler for Echo {
 pub(crate) fn timing() -> Timing {
     Timing {
         ping: Duration::from_millis(20),
-        silence: Duration::from_millis(300),
         handshake: Duration::from_secs(2),
         ..Timing::default()
     }
+}
+
+/// Returns the timing for tests of the idle timeout. Other tests must not use it, because a descheduled thread can exceed it.
+pub(crate) fn short_idle_timeout() -> Timing {
+    Timing { silence: Duration::from_millis(300), ..timing() }
 }
 
 /// How to make a node.
@@ -228,10 +232,10 @@ impl Relay {
     }
 }
 
-/// Two nodes; the first reaches the second by way of the relay only.
-pub(crate) async fn with_relay() -> (Vec<TestNode>, Relay) {
+/// Starts two nodes. The first uses `timing` and reaches the second only through the relay.
+pub(crate) async fn with_relay(timing: Timing) -> (Vec<TestNode>, Relay) {
     let authority = authority();
-    let first = Maker::new(&authority).make(1).await;
+    let first = Maker { timing, ..Maker::new(&authority) }.make(1).await;
     let second = Maker::new(&authority).make(2).await;
     let relay = Relay::to(second.address()).await;
     first.links.set_peers(vec![second.peer_at(relay.address)]);

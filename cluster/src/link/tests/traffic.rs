@@ -6,6 +6,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 
 use super::support::*;
 use crate::{
@@ -64,7 +65,11 @@ async fn an_answer_that_does_not_come_in_time_is_lost_not_unreachable() {
     let nodes = nodes(&authority(), 2).await;
     let patience = Duration::from_millis(100);
     nodes[0].ask(NodeId(2), b"x").await.unwrap();
-    let late = nodes[0].links.ask(NodeId(2), Service::STORE, "never".into(), patience).await;
+    let mut late = nodes[0].links.ask(NodeId(2), Service::STORE, "never".into(), patience);
+    // The first poll queues the request. The timeout cannot take effect before the next poll.
+    assert_eq!(late.as_mut().now_or_never(), None);
+    until("the request", || nodes[1].echo.seen.load(Ordering::SeqCst) == 2).await;
+    let late = late.await;
     assert!(matches!(late, Err(LinkError::Lost(..))), "{late:?}");
 }
 
@@ -81,9 +86,10 @@ async fn a_node_that_stops_loses_open_questions_and_later_ones_were_not_handed_o
     until("the question", || nodes[1].echo.seen.load(Ordering::SeqCst) == 2).await;
     let stopped = Instant::now();
     nodes[1].links.stop().await;
-    let port = std::net::TcpListener::bind(nodes[1].address());
-    assert!(port.is_ok(), "{port:?}");
-    drop(port);
+    // The bind fails if the node still listens. This socket does not listen, so the peer's reconnection is refused.
+    let port = tokio::net::TcpSocket::new_v4().unwrap();
+    port.set_reuseaddr(true).unwrap();
+    port.bind(nodes[1].address()).unwrap();
     assert!(matches!(open.await.unwrap(), Err(LinkError::Lost(..))));
     until("the hint", || hints.lock().contains(&(NodeId(2), Hint::Died))).await;
     assert!(stopped.elapsed() < Duration::from_secs(1), "{:?}", stopped.elapsed());
@@ -94,7 +100,7 @@ async fn a_node_that_stops_loses_open_questions_and_later_ones_were_not_handed_o
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_black_hole_is_noticed_in_the_settled_time_and_healed_by_itself() {
-    let (nodes, relay) = with_relay().await;
+    let (nodes, relay) = with_relay(short_idle_timeout()).await;
     eventually("an answer", || nodes[0].links.peers()[0].round_trip).await;
     relay.set(HOLE);
     let since = Instant::now();

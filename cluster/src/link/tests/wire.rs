@@ -33,7 +33,7 @@ use crate::{
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sniffed_bytes_contain_neither_payload_nor_names() {
-    let (nodes, relay) = with_relay().await;
+    let (nodes, relay) = with_relay(timing()).await;
     let canary = b"a canary that nobody may see";
     for _ in 0..20 {
         nodes[0].ask(NodeId(2), canary).await.unwrap();
@@ -48,7 +48,7 @@ async fn sniffed_bytes_contain_neither_payload_nor_names() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn flipped_bits_and_repeated_records_break_the_connection_and_nothing_else() {
-    let (nodes, relay) = with_relay().await;
+    let (nodes, relay) = with_relay(timing()).await;
     for harm in [FLIP, TWICE] {
         let question = Bytes::from_static(b"do it once");
         let before = nodes[1].echo.seen.load(Ordering::SeqCst);
@@ -67,7 +67,7 @@ async fn flipped_bits_and_repeated_records_break_the_connection_and_nothing_else
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_recording_said_again_is_not_understood() {
-    let (nodes, relay) = with_relay().await;
+    let (nodes, relay) = with_relay(timing()).await;
     let seen = relay.seen.lock().clone();
     let before = nodes[1].echo.seen.load(Ordering::SeqCst);
     let mut again = TcpStream::connect(nodes[1].address()).await.unwrap();
@@ -168,7 +168,12 @@ async fn oversize_frames_and_garbage_inside_tls_end_the_connection_only() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_half_open_connection_is_given_up() {
-    let nodes = nodes(&authority(), 2).await;
+    let authority = authority();
+    let first = Maker::new(&authority).make(1).await;
+    let second = Maker { timing: short_idle_timeout(), ..Maker::new(&authority) }.make(2).await;
+    let nodes = [first, second];
+    introduce(&nodes);
+    until("both links", || nodes.iter().all(|node| node.links.all_up())).await;
     nodes[0].ask(NodeId(2), b"x").await.unwrap();
     until("all links", || nodes[1].links.connections() == 6).await;
     let mut stream = by_hand(&nodes, &greeting()).await;
