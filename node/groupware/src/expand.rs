@@ -286,7 +286,7 @@ mod tests {
     #[test]
     fn senseless_rules_are_expanded_at_once() {
         let zones = Zones::default();
-        let start = std::time::Instant::now();
+        let start = cpu_time::ThreadTime::now();
         for (rule, expected) in [
             ("FREQ=SECONDLY", MAX_ANSWERED),
             ("FREQ=SECONDLY;INTERVAL=60;BYSECOND=30", 0),

@@ -202,7 +202,7 @@ mod tests {
 
     #[test]
     fn senseless_rules_are_answered_at_once() {
-        let start = std::time::Instant::now();
+        let start = cpu_time::ThreadTime::now();
         for (rule, is_endless) in [
             ("FREQ=SECONDLY", true),
             ("FREQ=SECONDLY;COUNT=4294967295", true),

@@ -210,12 +210,12 @@ mod tests {
     #[test]
     fn no_object_makes_it_stumble() {
         let mut random = ChaCha8Rng::seed_from_u64(1);
-        let started = std::time::Instant::now();
+        let started = cpu_time::ThreadTime::now();
         CALENDARS.iter().for_each(|seed| calendar(seed));
         CONTACTS.iter().for_each(|seed| contacts(seed));
         for _ in 0..3_000 {
             let data = mutated(CALENDARS.choose(&mut random).unwrap(), &mut random);
-            let before = std::time::Instant::now();
+            let before = cpu_time::ThreadTime::now();
             calendar(&data);
             assert!(before.elapsed().as_secs() < 5, "{}", String::from_utf8_lossy(&data));
             contacts(&mutated(CONTACTS.choose(&mut random).unwrap(), &mut random));

@@ -415,7 +415,7 @@ mod tests {
             }
         }
         text += "END:VTIMEZONE\nEND:VCALENDAR\n";
-        let start = std::time::Instant::now();
+        let start = cpu_time::ThreadTime::now();
         assert!(Zones::default().at(&text).is_some());
         assert!(start.elapsed().as_secs() < 5, "{:?}", start.elapsed());
     }

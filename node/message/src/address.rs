@@ -343,7 +343,7 @@ mod tests {
             "a, ",
         ] {
             let value = hostile.repeat((1 << 20) / hostile.len()) + "?=";
-            let started = std::time::Instant::now();
+            let started = cpu_time::ThreadTime::now();
             assert!(addresses(&value, 5000).len() <= 5000);
             assert!(started.elapsed().as_secs() < 5, "{hostile}: {:?}", started.elapsed());
         }

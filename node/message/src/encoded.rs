@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn many_beginnings_take_no_longer_than_their_length() {
-        let started = std::time::Instant::now();
+        let started = cpu_time::ThreadTime::now();
         for piece in
             ["=?", "=?utf-8?", "=?utf-8?Q?", "=?utf-8?Q?x ", "=?a?b?c?=", "=?a?X?b ", "=?a?b?c "]
         {

@@ -498,7 +498,7 @@ fn a_button_answers_for_all_dates_or_one() {
 
 #[test]
 fn senseless_rules_are_compared_at_once() {
-    let started = std::time::Instant::now();
+    let started = cpu_time::ThreadTime::now();
     for rule in
         ["FREQ=SECONDLY", "FREQ=SECONDLY;UNTIL=20991231T000000Z", "FREQ=MINUTELY;COUNT=40000"]
     {
@@ -512,7 +512,7 @@ fn senseless_rules_are_compared_at_once() {
 fn thousands_of_guests_are_told_at_once() {
     let many: Vec<String> = (0..5_000).map(|number| format!("{number}@example.org")).collect();
     let guests: Vec<&str> = many.iter().map(|guest| &**guest).collect();
-    let started = std::time::Instant::now();
+    let started = cpu_time::ThreadTime::now();
     let whole = object(&[event(WEEKLY, &guests)]);
     let moved = whole.replace("T09", "T10");
     let scheduled = store(Some(&whole), &moved, ANNA).unwrap();

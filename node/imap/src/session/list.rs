@@ -274,7 +274,7 @@ mod tests {
 
     #[test]
     fn a_pattern_of_many_wildcards_takes_no_time() {
-        let started = std::time::Instant::now();
+        let started = cpu_time::ThreadTime::now();
         let p = pattern("", &format!("{}b", "*a".repeat(2_000)));
         assert!(!matches(&p, &"a".repeat(1_000)));
         assert!(started.elapsed().as_secs() < 2, "{:?}", started.elapsed());

@@ -1,6 +1,6 @@
 //! Structures of messages, and what must not happen with hostile ones.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::{Part, Structure};
 
@@ -137,7 +137,7 @@ fn hostile_messages_stay_within_bounds() {
         ("only line ends", "\n".repeat(4 << 20)),
         ("no line end", "x".repeat(16 << 20)),
     ] {
-        let started = Instant::now();
+        let started = cpu_time::ThreadTime::now();
         let structure = Structure::parse(message.as_bytes());
         let took = started.elapsed();
         assert!(took < Duration::from_secs(10), "{name}: {took:?}");
