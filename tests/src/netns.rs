@@ -264,13 +264,17 @@ mod tests {
     use crate::relay::{Link, Relay, Source};
 
     const PORT: u16 = 4041;
+    /// The timeout of a connection that is expected to fail.
+    const SHORT: Duration = Duration::from_millis(300);
+    /// The timeout of a connection that is expected to succeed.
+    const LONG: Duration = Duration::from_secs(20);
 
     /// What host 2 says to a client of host 1.
-    fn hello(hosts: &Hosts) -> Result<String> {
+    fn hello(hosts: &Hosts, timeout: Duration) -> Result<String> {
         let address = SocketAddr::from((hosts.ip(2), PORT));
         inside(&hosts.name(1), || {
-            let mut stream = TcpStream::connect_timeout(&address, Duration::from_millis(300))?;
-            stream.set_read_timeout(Some(Duration::from_millis(300)))?;
+            let mut stream = TcpStream::connect_timeout(&address, timeout)?;
+            stream.set_read_timeout(Some(timeout))?;
             let mut text = String::new();
             stream.read_to_string(&mut text)?;
             anyhow::Ok(text)
@@ -287,24 +291,24 @@ mod tests {
                 let _ = stream.write_all(b"hello");
             }
         });
-        assert!(hello(&hosts).is_err(), "there is no relay yet");
+        assert!(hello(&hosts, SHORT).is_err(), "there is no relay yet");
         let relay = Relay::new().unwrap();
         let (listener, socket) = hosts.relay(1, 2).unwrap();
         let target = SocketAddr::from((hosts.ip(2), PORT));
         relay.serve(listener, Source::Node(1), 2, target, Some(socket)).unwrap();
-        assert_eq!(hello(&hosts).unwrap(), "hello");
+        assert_eq!(hello(&hosts, LONG).unwrap(), "hello");
         relay.set(1, 2, Link::DARK);
-        assert!(hello(&hosts).is_err(), "the relay is dark");
+        assert!(hello(&hosts, SHORT).is_err(), "the relay is dark");
         relay.heal();
         for way in [(1, 2), (2, 1)] {
             hosts.block(way.0, way.1).unwrap();
-            assert!(hello(&hosts).is_err(), "{way:?} is dropped");
+            assert!(hello(&hosts, SHORT).is_err(), "{way:?} is dropped");
             hosts.heal().unwrap();
-            assert_eq!(hello(&hosts).unwrap(), "hello");
+            assert_eq!(hello(&hosts, LONG).unwrap(), "hello");
         }
         hosts.lose(2).unwrap();
-        assert!(TcpStream::connect_timeout(&target, Duration::from_millis(300)).is_err());
+        assert!(TcpStream::connect_timeout(&target, SHORT).is_err());
         hosts.heal().unwrap();
-        TcpStream::connect_timeout(&target, Duration::from_secs(5)).unwrap();
+        TcpStream::connect_timeout(&target, LONG).unwrap();
     }
 }

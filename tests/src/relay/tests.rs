@@ -91,8 +91,9 @@ fn a_narrow_link_takes_its_time() {
 fn what_was_sent_into_a_dark_link_arrives_when_it_is_mended() {
     for (from, to) in [(0, 1), (1, 0)] {
         let (relay, address) = echo(Source::Node(0));
-        let mut stream = connect(address, SHORT);
+        let mut stream = connect(address, LONG);
         say(&mut stream).unwrap();
+        stream.set_read_timeout(Some(SHORT)).unwrap();
         relay.set(from, to, Link::DARK);
         assert!(say(&mut stream).is_err(), "{from} to {to} is dark");
         let mut late = connect(address, SHORT);

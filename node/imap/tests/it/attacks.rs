@@ -150,7 +150,8 @@ async fn clients_that_never_finish_do_not_disturb_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_that_are_too_slow_are_disconnected() {
     let short = Duration::from_millis(400);
-    let waits = Waits { before: short, sign_on: short * 10, within: short, write: short };
+    // Each server shortens only the timeouts under test, so that none expires during an ordinary command.
+    let waits = Waits { before: short, sign_on: short * 10, ..Waits::STANDARD };
     let server = Server::with_waits(waits).await;
 
     let started = Instant::now();
@@ -167,10 +168,12 @@ async fn clients_that_are_too_slow_are_disconnected() {
     assert!(started.elapsed() < Duration::from_secs(8), "{:?}", started.elapsed());
     drop(stalled);
 
+    let server = Server::with_waits(Waits { within: short, ..Waits::STANDARD }).await;
     let mut unfinished = server.sign_on("ada").await;
     unfinished.send(b"a APPEND INBOX {1000+}\r\nSubject").await;
     assert!(unfinished.end().await.contains("* BYE"));
 
+    let server = Server::with_waits(Waits { write: short, ..Waits::STANDARD }).await;
     let mut c = server.sign_on("ada").await;
     let large = [b"Subject: large\r\n\r\n".to_vec(), vec![b'x'; 12 << 20]].concat();
     assert!(c.append("INBOX", &large).await.ok());

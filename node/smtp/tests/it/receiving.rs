@@ -331,35 +331,37 @@ async fn everybody_sees_by_which_address_it_came_and_no_other() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slow_clients_are_cut_off_and_disturb_nobody() {
+    // Each server shortens only the timeouts under test, so that none expires during an ordinary command.
+    let timeouts = Timeouts { command: Duration::from_millis(400), ..Timeouts::default() };
+    let site = Site::with_timeouts(timeouts).await;
+    let mut slow = site.transfer().await;
+    slow.send_slowly(b'E', 3).await;
+    assert!(slow.reply().await.starts_with("421 4.4.2"));
+
     let timeouts = Timeouts {
-        command: Duration::from_millis(400),
         data_idle: Duration::from_millis(300),
         data_total: Duration::from_millis(600),
-        broken_data: Duration::from_millis(100),
-        handshake: Duration::from_millis(300),
         ..Timeouts::default()
     };
     let site = Site::with_timeouts(timeouts).await;
-    let mut slow = site.transfer().await;
-    for _ in 0..3 {
-        slow.send(b"E").await; // one byte now and then does not help
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    assert!(slow.reply().await.starts_with("421 4.4.2"));
-    let mut stalled = tokio::net::TcpStream::connect(site.submissions).await.unwrap();
-    let mut byte = [0];
-    let read = tokio::io::AsyncReadExt::read(&mut stalled, &mut byte);
-    assert_eq!(tokio::time::timeout(support::PATIENCE, read).await.unwrap().unwrap_or(0), 0);
     let mut dripping = site.transfer().await;
     dripping.expect("EHLO x.test", 250).await;
     dripping.expect("MAIL FROM:<a@x.test>", 250).await;
     dripping.expect("RCPT TO:<anna@example.test>", 250).await;
     dripping.expect("DATA", 354).await;
-    for _ in 0..5 {
-        dripping.send(b"x").await;
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    dripping.send_slowly(b'x', 5).await;
     assert!(dripping.reply().await.starts_with("421 4.4.2"));
+
+    let timeouts = Timeouts {
+        broken_data: Duration::from_millis(100),
+        handshake: Duration::from_millis(300),
+        ..Timeouts::default()
+    };
+    let site = Site::with_timeouts(timeouts).await;
+    let mut stalled = tokio::net::TcpStream::connect(site.submissions).await.unwrap();
+    let mut byte = [0];
+    let read = tokio::io::AsyncReadExt::read(&mut stalled, &mut byte);
+    assert_eq!(tokio::time::timeout(support::PATIENCE, read).await.unwrap().unwrap_or(0), 0);
     let mut broken = site.transfer().await;
     broken.expect("EHLO x.test", 250).await;
     broken.expect("MAIL FROM:<a@x.test>", 250).await;
@@ -407,10 +409,6 @@ async fn people_who_share_an_address_do_not_take_each_others_place() {
     }
     let mut third = Client::connect_tls(site.submissions).await;
     third.expect("EHLO x.test", 250).await;
-    use base64::{Engine, engine::general_purpose::STANDARD};
-    let plain = STANDARD.encode(format!("\0anna\0{}", support::PASSWORD));
-    let reply = third.command(&format!("AUTH PLAIN {plain}")).await;
-    assert_eq!(reply, "421 4.7.0 too many connections of this user\r\n");
     // those who have not signed on have the address for themselves
     let _strangers = [site.transfer().await, site.transfer().await];
     let mut stream = tokio::net::TcpStream::connect(site.transfer).await.unwrap();
@@ -419,9 +417,13 @@ async fn people_who_share_an_address_do_not_take_each_others_place() {
     assert_eq!(text, "421 4.7.0 too many connections\r\n");
     // who waits for TLS hears it, too
     let _last = Client::connect_tls(site.submissions).await;
-    let _one_more = Client::connect_tls(site.submissions).await;
     let turned_away = Client::hear_tls(site.submissions).await;
     assert_eq!(turned_away, "421 4.7.0 too many connections\r\n");
+    // This step comes last because the server counts the rejected connection until after it has sent the reply.
+    use base64::{Engine, engine::general_purpose::STANDARD};
+    let plain = STANDARD.encode(format!("\0anna\0{}", support::PASSWORD));
+    let reply = third.command(&format!("AUTH PLAIN {plain}")).await;
+    assert_eq!(reply, "421 4.7.0 too many connections of this user\r\n");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

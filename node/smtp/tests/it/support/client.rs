@@ -78,6 +78,17 @@ impl Client {
         stream.flush().await.unwrap();
     }
 
+    /// Sends `byte` up to `count` times at intervals of 100 ms, and stops when the server has closed the connection.
+    pub async fn send_slowly(&mut self, byte: u8, count: usize) {
+        let stream = self.stream.as_mut().unwrap();
+        for _ in 0..count {
+            if stream.write_all(&[byte]).await.is_err() {
+                return;
+            }
+            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        }
+    }
+
     /// The next reply, all its lines; empty when the connection has ended.
     pub async fn reply(&mut self) -> String {
         let mut reply = String::new();

@@ -41,7 +41,7 @@ impl Dns {
 
     /// One that takes its time for each answer.
     pub async fn at(address: SocketAddr, pause: Duration) -> Self {
-        let socket = UdpSocket::bind(address).await.unwrap();
+        let socket = Arc::new(UdpSocket::bind(address).await.unwrap());
         let dns = Self {
             address: socket.local_addr().unwrap(),
             table: Arc::default(),
@@ -53,8 +53,12 @@ impl Dns {
             while let Ok((count, peer)) = socket.recv_from(&mut buffer).await {
                 let Ok(query) = Message::from_vec(&buffer[..count]) else { continue };
                 let answer = answer(query, &table.lock().unwrap(), signer.get());
-                tokio::time::sleep(pause).await;
-                let _ = socket.send_to(&answer, peer).await;
+                // The delays run concurrently, so a retransmitted query does not postpone later responses.
+                let socket = socket.clone();
+                tokio::spawn(async move {
+                    tokio::time::sleep(pause).await;
+                    let _ = socket.send_to(&answer, peer).await;
+                });
             }
         });
         dns
