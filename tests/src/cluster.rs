@@ -3,7 +3,6 @@
 use std::{
     net::{Ipv4Addr, SocketAddr, TcpListener},
     path::PathBuf,
-    sync::atomic::{AtomicU8, Ordering},
     time::{Duration, Instant},
 };
 
@@ -26,9 +25,6 @@ const HIDDEN_PORT: u16 = 4042;
 
 /// Longest wait for a cluster to become whole.
 pub const PATIENCE: Duration = Duration::from_secs(60);
-
-/// Clusters of this process: each has loopback addresses of its own.
-static MADE: AtomicU8 = AtomicU8::new(0);
 
 /// How to start a cluster.
 #[derive(Clone, Debug, Default)]
@@ -68,6 +64,8 @@ pub struct TestCluster {
     loopback: [u8; 2],
     /// Nodes that have relays in front of them.
     connected: usize,
+    /// Holds the port from which `loopback` is derived, so that no other cluster gets the same addresses.
+    _reservation: TcpListener,
 }
 
 impl TestCluster {
@@ -78,18 +76,25 @@ impl TestCluster {
 
     /// A cluster as `options` say, whole.
     pub fn with(options: ClusterOptions) -> Result<Self> {
-        let pid = std::process::id();
-        let number = MADE.fetch_add(1, Ordering::Relaxed);
-        // 127.0 is everybody's
-        let loopback = [64 | (pid >> 5 & 0x3f) as u8, ((pid & 31) as u8) << 3 | number & 7];
+        // An ephemeral port is above 255, so the addresses are outside 127.0.0.0/16, which other tests use.
+        let reservation = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        let loopback = reservation.local_addr()?.port().to_be_bytes();
         let hosts = options
             .namespaces
             .then(|| Hosts::new(options.sites.len().max(MOST_NODES), NODES_PORT))
             .transpose()?;
         let (relay, pids) = (Relay::new()?, Pids::default());
         let sites = options.sites.clone();
-        let mut cluster =
-            Self { nodes: Vec::new(), options, relay, hosts, pids, loopback, connected: 0 };
+        let mut cluster = Self {
+            nodes: Vec::new(),
+            options,
+            relay,
+            hosts,
+            pids,
+            loopback,
+            connected: 0,
+            _reservation: reservation,
+        };
         for site in sites {
             cluster.add(&site)?;
         }

@@ -3,14 +3,17 @@
 
 use std::{
     fs,
-    net::{TcpListener, TcpStream, UdpSocket},
+    net::{TcpListener, TcpStream},
     path::Path,
     process::{Child, Command, Stdio},
     time::Duration,
 };
 
 use anyhow::{Context, Result, ensure};
-use posthouse_tests::cluster::{TestCluster, wait};
+use posthouse_tests::{
+    cluster::{TestCluster, wait},
+    wire::free_dns_address,
+};
 
 const PATIENCE: Duration = Duration::from_secs(90);
 
@@ -64,7 +67,7 @@ fn authority(folder: &Path, tls_port: u16) -> Result<([Daemon; 2], String)> {
         ],
     )?;
     // names of nodes lead to this machine, lost.example.test to where nobody listens
-    let dns = UdpSocket::bind("127.0.0.1:0")?.local_addr()?;
+    let dns = free_dns_address()?;
     let port = format!("--port={}", dns.port());
     let dnsmasq = Command::new("dnsmasq")
         .args(["--keep-in-foreground", "--conf-file=/dev/null", "--no-resolv", "--no-hosts"])

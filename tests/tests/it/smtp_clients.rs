@@ -4,14 +4,18 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     io::{BufRead, BufReader, Read, Write},
-    net::{SocketAddr, TcpListener, TcpStream, UdpSocket},
+    net::{SocketAddr, TcpListener, TcpStream},
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
+    sync::mpsc,
     time::{Duration, Instant},
 };
 
-use posthouse_tests::node::{NodeOptions, PASSWORD, TestNode};
+use posthouse_tests::{
+    node::{NodeOptions, PASSWORD, TestNode},
+    wire::free_dns_address,
+};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -72,7 +76,7 @@ fn remote_port() -> u16 {
 
 /// dnsmasq that knows only what it is told; the rest of `test` does not exist.
 fn dns(records: &[&str]) -> (Daemon, SocketAddr) {
-    let address = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let address = free_dns_address().unwrap();
     let mut command = Command::new("dnsmasq");
     command.args([
         "--keep-in-foreground",
@@ -454,10 +458,14 @@ fn refusals_of_next_hops_come_back_as_reports_and_greylisting_does_not() {
     assert_eq!(count(&node, "anna"), 3, "no report about what arrived");
 }
 
-/// Sends numbered messages over one connection until it breaks; numbers of those that were acknowledged.
-fn send_until_it_breaks(address: SocketAddr, client: usize, round: usize) -> Vec<String> {
-    let mut acknowledged = Vec::new();
-    let Ok(stream) = TcpStream::connect(address) else { return acknowledged };
+/// Sends numbered messages over one connection until it breaks, and reports the number of each acknowledged message.
+fn send_until_it_breaks(
+    address: SocketAddr,
+    client: usize,
+    round: usize,
+    acknowledged: &mpsc::Sender<String>,
+) {
+    let Ok(stream) = TcpStream::connect(address) else { return };
     let mut replies = BufReader::new(stream.try_clone().unwrap()).lines();
     let mut stream = stream;
     let mut say = |text: String| -> Option<String> {
@@ -465,7 +473,7 @@ fn send_until_it_breaks(address: SocketAddr, client: usize, round: usize) -> Vec
         replies.by_ref().map_while(Result::ok).find(|line| line.get(3..4) == Some(" "))
     };
     if say(String::new()).is_none() || say("EHLO x.test\r\n".into()).is_none() {
-        return acknowledged;
+        return;
     }
     for number in 0.. {
         let name = format!("{round}-{client}-{number}");
@@ -486,14 +494,13 @@ fn send_until_it_breaks(address: SocketAddr, client: usize, round: usize) -> Vec
         for step in steps {
             match say(step) {
                 Some(reply) => last = reply,
-                None => return acknowledged,
+                None => return,
             }
         }
         if last.starts_with("250 ") {
-            acknowledged.push(name);
+            acknowledged.send(name).unwrap();
         }
     }
-    acknowledged
 }
 
 #[test]
@@ -502,14 +509,21 @@ fn kills_under_load_lose_and_double_nothing_that_was_acknowledged() {
     let mut acknowledged = BTreeSet::new();
     for round in 0..4 {
         let address = node.port("smtp");
-        let clients: Vec<_> = (0..4)
-            .map(|client| std::thread::spawn(move || send_until_it_breaks(address, client, round)))
-            .collect();
+        let (sender, receiver) = mpsc::channel();
+        let clients = [0, 1, 2, 3].map(|client| {
+            let sender = sender.clone();
+            std::thread::spawn(move || send_until_it_breaks(address, client, round, &sender))
+        });
+        // The delay before the kill starts once the node accepts messages.
+        for _ in 0..6 {
+            acknowledged.insert(receiver.recv_timeout(PATIENCE).unwrap());
+        }
         std::thread::sleep(Duration::from_millis(300 + 170 * round as u64));
         node.kill().unwrap();
         for client in clients {
-            acknowledged.extend(client.join().unwrap());
+            client.join().unwrap();
         }
+        acknowledged.extend(receiver.try_iter());
         node.spawn().unwrap();
     }
     assert!(acknowledged.len() > 20, "only {} were acknowledged", acknowledged.len());

@@ -10,17 +10,22 @@ use std::{
 
 use tokio::{
     io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader},
-    net::{TcpListener, TcpStream},
+    net::{TcpListener, TcpSocket, TcpStream},
 };
 
-/// A port that is free on all loopback addresses that tests use.
+/// Reserves a port for next hops on 127.0.0.2 and above until the process ends.
+///
+/// The port stays bound on 127.0.0.1, so no other test can choose it. That socket does not listen and refuses connections.
 pub async fn free_port() -> u16 {
+    static RESERVED: Mutex<Vec<TcpSocket>> = Mutex::new(Vec::new());
     loop {
-        let first = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let first = TcpSocket::new_v4().unwrap();
+        first.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let port = first.local_addr().unwrap().port();
         if TcpListener::bind(("127.0.0.2", port)).await.is_ok()
             && TcpListener::bind(("127.0.0.3", port)).await.is_ok()
         {
+            RESERVED.lock().unwrap().push(first);
             return port;
         }
     }
