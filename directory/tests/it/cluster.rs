@@ -147,7 +147,8 @@ async fn any_node_changes_and_without_a_majority_a_node_only_reads_and_says_so()
         let directory = cluster.directory(node);
         directory.change(actor(), Change::PutDomain(domain(name))).await.unwrap();
         assert!(directory.domain_named(name).is_some(), "node {node} reads what it wrote");
-        assert_eq!(directory.read_only_reason(), None);
+        // The quorum is a lease that lapses whenever heartbeats are delayed.
+        until("the node is writable", || directory.read_only_reason().is_none()).await;
     }
 
     cluster.lines.off.lock().insert(NodeId(3));

@@ -155,8 +155,7 @@ fn rooms_and_users_of_a_directory_are_handled_in_the_browser() -> Result<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     let mut room = FakeEntry::group(1, "room12", "room12@example.test", &[]);
     room.set("objectClass", &["room"]);
-    let dora = FakeEntry::user(2, "dora", &["dora@example.test"]);
-    let fake = runtime.block_on(FakeLdap::start(vec![room, dora]))?;
+    let fake = runtime.block_on(FakeLdap::start(vec![room]))?;
     let node = TestNode::start()?;
     let (source, mapping) = (node.scratch().join("old.toml"), node.scratch().join("mapping.json"));
     fs::write(&source, fake.source("old"))?;
@@ -165,6 +164,8 @@ fn rooms_and_users_of_a_directory_are_handled_in_the_browser() -> Result<()> {
     let set = ["source", "mapping", "old", "--set"].map(OsStr::new);
     node.json(set.into_iter().chain([mapping.as_ref()]))?;
     node.json(["source", "sync", "old"])?;
+    // The user is added last, because a sync that starts before the mapping is set imports all users.
+    fake.with(|state| state.entries.push(FakeEntry::user(2, "dora", &["dora@example.test"])));
     let directory = serde_json::json!({
         "controller": fake.controller, "ca": fake.ca, "reader": READER, "password": fake_ldap::PASSWORD,
     });

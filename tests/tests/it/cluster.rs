@@ -464,7 +464,7 @@ fn the_mailbox_of_a_removed_user_goes_to_another_one_whatever_dies_meanwhile() {
     assert_eq!((&tried["messages"], &tried["successor"]["folder"]), (&3.into(), &FOLDER.into()));
     cluster.node(1).json(order).unwrap();
     // whoever carries it on
-    let leader = cluster.leader(1, 0).unwrap().unwrap();
+    let leader = cluster.wait_for_leader(1, 0, |_| true).unwrap();
     cluster.kill(leader).unwrap();
     cluster.restart(leader).unwrap();
     let gone = || {

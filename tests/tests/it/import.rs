@@ -134,6 +134,8 @@ fn the_users_of_a_directory_become_local_ones_and_a_room_gets_its_managers() -> 
     assert_eq!(members, 2);
 
     // Rooms come from a source; who looks after them is decided here.
+    // A sync can start before the mapping is set, so the source has no users from here on.
+    fake.with(|state| drop(state.entries.drain(..2)));
     node.json(["source", "add", &old])?;
     let filters = r#"{ "filters": { "resources": "(objectClass=room)", "users": "" } }"#;
     node.json(["source", "mapping", "old", "--set", &file("mapping.json", filters)])?;

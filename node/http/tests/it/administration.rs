@@ -406,7 +406,9 @@ async fn the_queue_is_listed_retried_and_emptied() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_command_line_of_this_machine_needs_no_session() {
-    let (node, _) = started().await;
+    // Nobody signs in here, because a first sign-in adds an audit entry in the background.
+    let node = TestNode::start().await;
+    node.user("admin", Rights::Full, node.domain).await;
     let mut command_line = node.command_line();
     assert_eq!(expect(command_line.get("/api/v1/session").await, 200)["rights"], "full");
     let user = json!({"name": "anna"});

@@ -138,6 +138,9 @@ async fn a_message_that_got_there_although_the_answers_were_lost_is_not_doubled_
     world.wires.lose(Service::STORE, 10_000);
     client.mail("bob@sender.test", &["ben@example.test"], MESSAGE).await;
     assert_eq!(world.site.spool().await.len(), 1, "it waits here, though it is there");
+    // An attempt that failed after the clock had advanced would schedule its retry from the new time.
+    let deferred = |entry: &posthouse_store::SpoolEntry| entry.recipients[0].attempts > 0;
+    world.site.wait_for_spool(|spool| spool.first().is_some_and(deferred)).await;
     world.wires.lose(Service::STORE, 0);
     world.site.pass(Duration::from_secs(120));
     world.expect(&[("ben", 2)]).await;

@@ -199,6 +199,15 @@ async fn a_new_replica_gets_the_database_and_then_the_bodies() {
     assert_eq!(inbox(cluster.stores(2)).await.len(), 20);
 }
 
+/// Waits until a replica has the only body on its disk. A replica can apply a delivery before it has stored the body.
+async fn wait_for_body(cluster: &Cluster, node: u64) {
+    let (store, began) = (cluster.store(node, 1), Instant::now());
+    while store.scrub(None).await.unwrap().sound == 0 {
+        assert!(began.elapsed() < Duration::from_secs(20), "node {node} did not store the body");
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
 /// Flips a byte in the middle of the first body of a replica's body log.
 fn damage(cluster: &Cluster, node: u64) {
     let folder = cluster.machine(node).folder.path().join("store-1/bodies");
@@ -224,6 +233,7 @@ async fn a_damaged_body_is_repaired_from_another_replica_and_never_served() {
         })
     })
     .await;
+    wait_for_body(&cluster, 3).await;
     let item = inbox(cluster.stores(1)).await.pop().unwrap();
     damage(&cluster, 1);
     assert_eq!(body(cluster.stores(2), item.body).await.unwrap(), text(1, LARGE));
@@ -244,6 +254,7 @@ async fn a_replica_that_has_ended_writes_no_bodies() {
     done(cluster.stores(1), deliver(1, &[ADA], &text(1, LARGE))).await;
     let has_it = || cluster.store(3, 1).state().applied >= cluster.store(1, 1).state().applied;
     until("the third has it", has_it).await;
+    wait_for_body(&cluster, 3).await;
     let (old, item) = (cluster.store(3, 1), inbox(cluster.stores(1)).await.pop().unwrap());
     damage(&cluster, 3);
     cluster.machine(3).node.stop_group(GroupId(1)).await.unwrap();
