@@ -93,11 +93,14 @@ test("whoever is not signed on gets the sign-on page, and after signing off too"
 
 test("a session that ends on the server leads back to the sign-on page", async () => {
   const tab = await administrator();
+  const link = tab.page.getByRole("link", { name: "Mail", exact: true });
+  await link.waitFor();
   const answer = await tab.context.request.delete(`${URL}/api/v1/session`, {
     headers: { "x-posthouse-request": "1" }, ignoreHTTPSErrors: true,
   });
   assert.equal(answer.status(), 204);
-  await tab.page.getByRole("link", { name: "Mail", exact: true }).click();
+  // A background request may lead to the sign-in page first, and the link is then gone.
+  await link.evaluateAll((links) => links[0]?.click());
   await tab.page.getByRole("heading", { name: "Sign on" }).waitFor();
   await finish(tab);
 });

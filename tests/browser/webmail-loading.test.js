@@ -70,7 +70,13 @@ test("without a connection mail is read and sorted; signing off leaves nothing",
   await bob.visit();
   await until(() => page.evaluate(async () => {
     const name = (await caches.keys()).find((one) => one.startsWith("posthouse-mail-"));
-    return name && (await (await caches.open(name)).keys()).length === 2;
+    if (!name || (await (await caches.open(name)).keys()).length !== 2) return false;
+    // The details of a message, such as its attachments, are stored after its body.
+    const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
+    const database = await result(indexedDB.open(name));
+    const details = await result(database.transaction("details").objectStore("details").count());
+    database.close();
+    return details === 2;
   }));
 
   await context.setOffline(true);

@@ -278,7 +278,9 @@ test("a calendar is shared: busy times, then reading, then writing, on the colle
   await bob.button("Move", bob.dialog).click();
   await bob.told("moved", () => bob.page.getByRole("menuitem", { name: "Half an hour later" }).click());
   assert.deepEqual((await stored(anna, "Launch")).map(({ start, timeZone }) => [start, timeZone]), [["2026-03-18T15:30:00", BERLIN]]);
-  await bob.page.getByRole("checkbox", { name: /Projects/ }).uncheck();
+  // The checkbox follows the query cache one timer later, and `uncheck` does not wait for the new state.
+  await bob.page.getByRole("checkbox", { name: /Projects/, checked: true }).click();
+  await bob.page.getByRole("checkbox", { name: /Projects/, checked: false }).waitFor();
   await events(bob, "Launch").waitFor({ state: "detached" });
   await button("Done", dialog).click();
 });

@@ -102,7 +102,7 @@ test("newsletters and receipts are shown whole at a desk and on a phone, in ligh
         const { scale, height, beyond } = await until(async () => (await measure()).isWhole && measure());
         assert.ok(height > 60 && height < 900 && scale >= 0.595, `${name} at ${width}: ${height} high, scaled by ${scale}`);
         assert.equal(beyond > 2, name === "table", `${name} at ${width} is ${beyond} too wide`);
-        if (name === "newsletter") assert.ok(scale === 1 && (await anna.text().getByRole("img").evaluate((img) => img.naturalWidth)) === 600);
+        if (name === "newsletter") assert.ok(scale === 1 && (await until(() => anna.text().getByRole("img").evaluate((img) => img.naturalWidth))) === 600);
         await assertFits(page);
         await shot(page, `letter-${name}-${width}-${colorScheme}`);
       }
