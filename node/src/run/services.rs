@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 use anyhow::{Context, Result, bail};
 use metrics_exporter_prometheus::PrometheusHandle;
 use posthouse_auth::{Gate, ServerTls};
-use posthouse_cluster::{GroupStatus, placement::Rules};
+use posthouse_cluster::{GroupId, GroupStatus, placement::Rules};
 use posthouse_directory::key;
 use posthouse_filter::lessons::{self, Learning, Lessons};
 use posthouse_http::{ConnectionLimits, LocalToken, ServeOptions};
@@ -340,7 +340,7 @@ impl Starter {
         let token =
             LocalToken::create(&node.layout.data).context("the data folder cannot be written")?;
         let (metrics, groups) = (node.metrics.clone(), groups(parts));
-        let ready = ready(except_stopped_by_full_disk(groups.clone()));
+        let ready = ready(except_directory_on_full_disk(groups.clone()));
         let silent = node.open.silent.clone();
         let shown = tls.clone();
         let backups = Backups::new(parts.clone(), node.layout.clone(), node.config);
@@ -503,9 +503,11 @@ fn groups(parts: &Parts) -> Groups {
     })
 }
 
-/// The HTTP service reports a full disk separately, so that `/readyz?exclude=disk` can ignore it.
-fn except_stopped_by_full_disk(groups: Groups) -> Groups {
-    Arc::new(move || groups().into_iter().filter(|group| !group.stopped_by_full_disk).collect())
+/// Omits the directory if a full disk has stopped it, because it can still be read, unlike a mail store.
+/// The HTTP service reports the full disk separately, so that `/readyz?exclude=disk` can ignore it.
+fn except_directory_on_full_disk(groups: Groups) -> Groups {
+    let omitted = |group: &GroupStatus| group.id == GroupId::DOMAIN && group.stopped_by_full_disk;
+    Arc::new(move || groups().into_iter().filter(|group| !omitted(group)).collect())
 }
 
 /// Not ready: a group has no leader, or acknowledges nothing because of its disk.

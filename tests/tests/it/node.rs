@@ -397,6 +397,21 @@ fn a_full_disk_that_stops_the_directory_is_survived_in_the_same_way() {
     });
 }
 
+/// The change stops the mail store's database, unless the Raft log has checked the free space in the meantime.
+#[test]
+fn a_full_disk_is_ignored_by_the_readiness_check_only_if_mail_can_be_read() {
+    let disk = SmallDisk::new(700);
+    let data = Some(disk.path().join("data"));
+    let node = TestNode::with(NodeOptions { data, ..NodeOptions::default() }).unwrap();
+    let mut session = imap(&node, "anna");
+    disk.fill_suddenly();
+    assert!((0..2_000).any(|number| session.ok(&format!("CREATE folder{number}")).is_err()));
+    let read = Imap::sign_on(node.port("imaps"), &node.ca(), "anna", PASSWORD)
+        .and_then(|mut session| session.message_ids("INBOX"));
+    let ready = node.get("/readyz?exclude=disk").unwrap();
+    assert_eq!(ready == "ready\n", read.is_ok(), "{ready}{read:?}");
+}
+
 /// Checks what a node does after `fill` has left no space on its disk, and that it recovers.
 fn check_full_disk(fill: impl FnOnce(&TestNode, &SmallDisk)) {
     let disk = SmallDisk::new(700);
