@@ -63,9 +63,9 @@ async fn questions_beyond_the_bound_are_certainly_not_handed_over() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_answer_that_does_not_come_in_time_is_lost_not_unreachable() {
     let nodes = nodes(&authority(), 2).await;
-    let patience = Duration::from_millis(100);
+    let timeout = Duration::from_millis(100);
     nodes[0].ask(NodeId(2), b"x").await.unwrap();
-    let mut late = nodes[0].links.ask(NodeId(2), Service::STORE, "never".into(), patience);
+    let mut late = nodes[0].links.ask(NodeId(2), Service::STORE, "never".into(), timeout);
     // The first poll queues the request. The timeout cannot take effect before the next poll.
     assert_eq!(late.as_mut().now_or_never(), None);
     until("the request", || nodes[1].echo.seen.load(Ordering::SeqCst) == 2).await;

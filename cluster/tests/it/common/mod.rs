@@ -64,8 +64,9 @@ impl StateMachine for Ledger {
                     .execute("INSERT INTO entry VALUES (-1, NULL, zeroblob(1000000))", [])?;
             }
             let (request, data) = split_request_id(&command.data);
-            // Only the request id is exempt: a log entry that is applied twice must fail.
-            let insert = "INSERT INTO entry VALUES (?1, ?2, ?3) ON CONFLICT (request) DO NOTHING";
+            // A repeated request is skipped, but a log entry that is applied twice violates the primary key.
+            let insert = "INSERT INTO entry SELECT ?1, ?2, ?3 \
+                          WHERE NOT EXISTS (SELECT 1 FROM entry WHERE request = ?2 AND position != ?1)";
             transaction.prepare_cached(insert)?.execute((command.index as i64, request, data))?;
             let count: i64 = transaction
                 .prepare_cached("SELECT count(*) FROM entry")?
