@@ -13,7 +13,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use posthouse_auth::{PemPair, Presented, ServerTls, key_kind};
-use posthouse_local::{
+use posthouse_datadir::{
     tls::{CA, CA_KEY, CUSTOM, OWN, OWN_RSA, SHARED, SHARED_SECOND},
     write_file,
 };
@@ -232,7 +232,7 @@ mod tests {
         reload(folder.path(), "n1.example.test", &more, &tls).unwrap();
         let first = tls.end_point();
         let made =
-            Presented::read(&fs::read(posthouse_local::tls::in_use(folder.path()).0).unwrap())
+            Presented::read(&fs::read(posthouse_datadir::tls::in_use(folder.path()).0).unwrap())
                 .unwrap();
         assert_eq!(made.names, ["n1.example.test", "mail.example.test", "localhost"]);
         reload(folder.path(), "n1.example.test", &more, &tls).unwrap();

@@ -56,7 +56,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 use clap::{Args, Parser, Subcommand};
 use posthouse_appliance::ApplianceCommand;
-use posthouse_local::{Profile, client::Client, notice::SetupNotice};
+use posthouse_datadir::{Profile, client::Client, notice::SetupNotice};
 
 use self::updates::UpdateCommand;
 use crate::logging;

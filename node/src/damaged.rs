@@ -3,8 +3,8 @@
 
 use anyhow::Result;
 use posthouse_cluster::{GroupId, MachineError, Node, NodeId, OpenError};
+use posthouse_datadir::Layout;
 use posthouse_directory::StoreInfo;
-use posthouse_local::Layout;
 
 use crate::given_up;
 

@@ -10,8 +10,8 @@ use std::{
 
 use anyhow::{Context, Result};
 use posthouse_cluster::{GroupId, MachineError, Node, OpenError};
+use posthouse_datadir::Layout;
 use posthouse_directory::{StoreId, StoreInfo};
-use posthouse_local::Layout;
 
 use crate::start::open_store;
 

@@ -9,7 +9,7 @@ use posthouse_cluster::{
     authority::{Authority, NodeKey, VALIDITY},
     link::Peer,
 };
-use posthouse_local::write_file;
+use posthouse_datadir::write_file;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 

@@ -11,7 +11,7 @@ use posthouse_cluster::{
     env::BoxFuture,
     join::{Admission, InviteCode, JoinError, JoinRefusal, JoinRequest, knock},
 };
-use posthouse_local::{Layout, NodeConfig, Port, Profile};
+use posthouse_datadir::{Layout, NodeConfig, Port, Profile};
 use posthouse_provisioning::{JoinOutcome, Joiner};
 
 use crate::identity::{self, Trust};

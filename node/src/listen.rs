@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, io, net::SocketAddr, sync::Arc, time::Duration}
 
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
+use posthouse_datadir::Port;
 use posthouse_http::SilentPort;
-use posthouse_local::Port;
 use posthouse_provisioning::PortProblem;
 use tokio::net::TcpListener;
 

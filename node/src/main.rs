@@ -23,7 +23,7 @@ use clap::Parser;
 
 fn main() -> ExitCode {
     let arguments = cli::Arguments::parse();
-    posthouse_auth::know_realms(&posthouse_local::auth_folder(arguments.data()));
+    posthouse_auth::know_realms(&posthouse_datadir::auth_folder(arguments.data()));
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {

@@ -5,13 +5,13 @@ use std::{fs, io, path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
-use posthouse_backups::{
+use posthouse_backup::{
     BackupError, Repository,
     file::{Contents, Restore, Start},
 };
 use posthouse_cluster::{Environment, GroupId, Timestamp, env::BoxFuture};
+use posthouse_datadir::{Layout, NodeConfig, write_file};
 use posthouse_directory::Beginning;
-use posthouse_local::{Layout, NodeConfig, write_file};
 use posthouse_provisioning::{
     Password,
     web::{Fetching, Restorer},

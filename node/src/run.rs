@@ -25,8 +25,8 @@ use std::{collections::BTreeMap, net::SocketAddr, path::Path, sync::Arc, time::D
 use anyhow::{Context, Result, bail};
 use posthouse_auth::{Gate, ServerTls};
 use posthouse_cluster::network::Network;
+use posthouse_datadir::{Layout, NodeConfig, Port, notice::SetupNotice, write_file};
 use posthouse_http::SilentPort;
-use posthouse_local::{Layout, NodeConfig, Port, notice::SetupNotice, write_file};
 use posthouse_provisioning::{Answers, Checker, Joiner, PortProblem, apply, web as setup_pages};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;

@@ -10,8 +10,8 @@ use posthouse_cluster::{
     link::{LinkOptions, Links, Timing},
     network::Network,
 };
+use posthouse_datadir::{Layout, NodeConfig, Port};
 use posthouse_directory::{AccountId, Directory, DirectoryOptions, StoreId, StoreInfo};
-use posthouse_local::{Layout, NodeConfig, Port};
 use posthouse_provisioning::{Opener, Parts};
 use posthouse_store::{Locate, MailboxId, Store, StoreOptions, Stores};
 use tokio::sync::Mutex;

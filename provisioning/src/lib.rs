@@ -3,7 +3,7 @@
 //! Three doors fill the same [`Answers`] and run the same steps: an answers file
 //! ([`Answers::from_toml`]), the terminal ([`terminal`]), and web pages ([`web`]). Either everything is
 //! set up or nothing: the domain appears by one agreed command. With a code they make the node one of a cluster
-//! instead ([`join`]), and with a backup the first one of the domain that was lost ([`posthouse_backups::file`]).
+//! instead ([`join`]), and with a backup the first one of the domain that was lost ([`posthouse_backup::file`]).
 #![forbid(unsafe_code)]
 
 mod answers;
@@ -27,4 +27,4 @@ pub use directory::{Obstacle, look_at_directory};
 pub use join::{JoinOutcome, Joiner, check_code, join};
 pub use password::Password;
 pub use port::PortProblem;
-pub use posthouse_backups::Parts;
+pub use posthouse_backup::Parts;

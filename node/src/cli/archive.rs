@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
-use posthouse_local::client::Client;
+use posthouse_datadir::client::Client;
 use serde_json::{Value, json};
 use time::{Date, macros::format_description};
 

@@ -12,11 +12,11 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
-use posthouse_backups::{
+use posthouse_backup::{
     Job, Repository,
     file::{Contents, Restore},
 };
-use posthouse_local::{Layout, NodeConfig, Profile, client::Client};
+use posthouse_datadir::{Layout, NodeConfig, Profile, client::Client};
 use serde::Serialize;
 use serde_json::json;
 use zeroize::Zeroizing;
@@ -256,7 +256,7 @@ async fn check(arguments: &FileArguments, json: bool) -> Result<()> {
 
 async fn restore<R: tokio::io::AsyncRead + Unpin + Send>(
     data: &Path,
-    backup: impl Future<Output = posthouse_backups::Result<Restore<R>>>,
+    backup: impl Future<Output = posthouse_backup::Result<Restore<R>>>,
     listen: Option<Profile>,
     json: bool,
 ) -> Result<()> {

@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use hyper::Method;
-use posthouse_foreign::spreadsheet::escape_formulas;
+use posthouse_import::spreadsheet::escape_formulas;
 use serde_json::{Value, json};
 
 use super::{

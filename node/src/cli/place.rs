@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
-use posthouse_places::Location;
+use posthouse_remote_storage::Location;
 use serde_json::json;
 use zeroize::Zeroizing;
 

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use clap::Args;
-use posthouse_local::{
+use posthouse_datadir::{
     Layout, NodeConfig,
     ports::{PortChange, change, lines},
 };

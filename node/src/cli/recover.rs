@@ -7,8 +7,8 @@ use std::{
 
 use anyhow::{Result, bail};
 use clap::Args;
+use posthouse_datadir::client::Client;
 use posthouse_http::{ClusterNode, ClusterNodeState, ClusterOrder, ClusterStatus};
-use posthouse_local::client::Client;
 
 use super::{Session, order::Confirm};
 

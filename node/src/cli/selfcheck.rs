@@ -3,7 +3,7 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, bail, ensure};
-use posthouse_local::{
+use posthouse_datadir::{
     Layout, Port,
     client::{addresses, tls_client},
 };

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
-use posthouse_local::{Layout, NodeConfig, Profile, addresses, notice::SetupNotice, url};
+use posthouse_datadir::{Layout, NodeConfig, Profile, addresses, notice::SetupNotice, url};
 use posthouse_provisioning::{
     Answers, Check, Checker, Outcome, apply_telling, look_at_directory, terminal,
 };

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
 use hyper::Method;
-use posthouse_local::client::Refused;
+use posthouse_datadir::client::Refused;
 use serde_json::{Value, json};
 
 use super::{

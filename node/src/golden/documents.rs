@@ -89,7 +89,7 @@ fn formats(space: Space) -> Vec<Format> {
         Space::Archive => vec![json::<archive::Rules>(""), json::<archive::Sealing>("/volume")],
         Space::Hold => vec![json::<archive::Hold>("")],
         Space::ArchiveRight => vec![json::<archive::Right>("")],
-        Space::BackupPlan => vec![json::<posthouse_backups::stored::Plan>("")],
+        Space::BackupPlan => vec![json::<posthouse_backup::stored::Plan>("")],
         Space::Migration => vec![
             json::<migration::stored::KeptPlan>(""),
             json::<migration::stored::KeptPerson>("/user"),

@@ -3,15 +3,15 @@
 use std::{fs, sync::Arc};
 
 use anyhow::Result;
-use posthouse_backups::{
+use posthouse_backup::{
     BackupError, Parts, Plans, PointInfo, Repository, Runner,
     file::{self as backup, Contents, Start},
     restore::{self, Restores},
 };
 use posthouse_cluster::Timestamp;
+use posthouse_datadir::{Layout, NodeConfig};
 use posthouse_directory::{Actor, Change};
 use posthouse_http::{BackupBytes, BackupControl, LastBackup, WantedBackup};
-use posthouse_local::{Layout, NodeConfig};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 

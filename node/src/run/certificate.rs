@@ -9,12 +9,12 @@ use std::{
 };
 
 use anyhow::{Context, Result};
-use posthouse_directory::{Actor, hosts, key};
-use posthouse_http::{CLIENT_AUTHORITY, CLIENT_CERTIFICATE, KeyPair};
-use posthouse_local::{
+use posthouse_datadir::{
     tls::{CA, CA_KEY, OWN, OWN_RSA, SHARED, SHARED_SECOND},
     write_file,
 };
+use posthouse_directory::{Actor, hosts, key};
+use posthouse_http::{CLIENT_AUTHORITY, CLIENT_CERTIFICATE, KeyPair};
 use posthouse_provisioning::Parts;
 
 /// Follows the directory.

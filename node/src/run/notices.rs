@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use posthouse_auth::ServerTls;
-use posthouse_backups::{Plans, Trouble};
+use posthouse_backup::{Plans, Trouble};
 use posthouse_directory::{Actor, Change};
 use posthouse_http::Ending;
 use posthouse_provisioning::Parts;

@@ -12,7 +12,7 @@ use std::{
 
 use anyhow::Result;
 use posthouse_cluster::{Environment, env::BoxFuture};
-use posthouse_local::{
+use posthouse_datadir::{
     Layout, addresses, erase,
     notice::{ANSWERS_FILE, ANSWERS_PROBLEM},
     write_file,
@@ -160,7 +160,7 @@ mod tests {
     use posthouse_cluster::join::InviteCode;
 
     use super::*;
-    use posthouse_local::{NodeConfig, Profile};
+    use posthouse_datadir::{NodeConfig, Profile};
 
     async fn offered(text: &str, stop: &CancellationToken) -> (tempfile::TempDir, Offered) {
         let folder = tempfile::tempdir().unwrap();

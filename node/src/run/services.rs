@@ -6,10 +6,10 @@ use anyhow::{Context, Result, bail};
 use metrics_exporter_prometheus::PrometheusHandle;
 use posthouse_auth::{Gate, ServerTls};
 use posthouse_cluster::{GroupId, GroupStatus, placement::Rules};
+use posthouse_datadir::{Layout, NodeConfig, Port, notice::tell_not_ready};
 use posthouse_directory::key;
 use posthouse_filter::lessons::{self, Learning, Lessons};
 use posthouse_http::{ConnectionLimits, LocalToken, ServeOptions};
-use posthouse_local::{Layout, NodeConfig, Port, notice::tell_not_ready};
 use posthouse_provisioning::Parts;
 use posthouse_smtp::history::History;
 use tokio::{
@@ -184,7 +184,7 @@ struct Starter {
     sender: Arc<posthouse_smtp::SenderContext>,
     imap: Arc<posthouse_imap::Context>,
     pop3: Arc<posthouse_pop3::Context>,
-    ldap: Arc<posthouse_addressbook::Context>,
+    ldap: Arc<posthouse_ldap::Context>,
     sieve: Arc<posthouse_managesieve::Context>,
     http: axum::Router,
     http_gate: Gate,
@@ -215,8 +215,8 @@ impl Starter {
                 let (context, stop) = (self.sieve.clone(), self.stop.clone());
                 tasks.spawn(named(name, posthouse_managesieve::serve(listener, context, stop)));
             }
-            Port::Ldap => self.ldap(listener, posthouse_addressbook::Mode::StartTls, name, tasks),
-            Port::Ldaps => self.ldap(listener, posthouse_addressbook::Mode::Tls, name, tasks),
+            Port::Ldap => self.ldap(listener, posthouse_ldap::Mode::StartTls, name, tasks),
+            Port::Ldaps => self.ldap(listener, posthouse_ldap::Mode::Tls, name, tasks),
             Port::Http => {
                 let router = posthouse_http::discovery(&self.host)
                     .merge(posthouse_http::redirect_to_https(&self.host, self.https_port));
@@ -324,13 +324,9 @@ impl Starter {
             env: env.clone(),
             host: host.clone(),
         });
-        let ldap = posthouse_addressbook::Context::new(
-            directory.clone(),
-            auth.clone(),
-            tls.clone(),
-            Gate::new(),
-        )
-        .with_stores(stores.clone());
+        let ldap =
+            posthouse_ldap::Context::new(directory.clone(), auth.clone(), tls.clone(), Gate::new())
+                .with_stores(stores.clone());
         let sieve = posthouse_managesieve::Context {
             directory: directory.clone(),
             auth: auth.clone(),
@@ -346,12 +342,12 @@ impl Starter {
         let backups = Backups::new(parts.clone(), node.layout.clone(), node.config);
         let backups = posthouse_http::Backups::new(Arc::new(backups));
         let writer = smtp.clone();
-        let planner = Arc::new(posthouse_planner::Planner {
+        let planner = Arc::new(posthouse_calendar::Planner {
             may_write: Box::new(move |account, to| {
                 let writer = writer.clone();
                 Box::pin(async move { writer.may_write(&account, &to).await })
             }),
-            memory: posthouse_planner::Memory::default(),
+            memory: posthouse_calendar::Memory::default(),
             directory: directory.clone(),
             stores: stores.clone(),
             env: env.clone(),
@@ -458,12 +454,11 @@ impl Starter {
     fn ldap(
         &self,
         listener: TcpListener,
-        mode: posthouse_addressbook::Mode,
+        mode: posthouse_ldap::Mode,
         name: &'static str,
         tasks: &mut JoinSet<Ended>,
     ) {
-        let task =
-            posthouse_addressbook::serve(listener, mode, self.ldap.clone(), self.stop.clone());
+        let task = posthouse_ldap::serve(listener, mode, self.ldap.clone(), self.stop.clone());
         tasks.spawn(named(name, task));
     }
 

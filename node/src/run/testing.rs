@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use posthouse_local::{Layout, NodeConfig, Profile};
+use posthouse_datadir::{Layout, NodeConfig, Profile};
 use posthouse_provisioning::{Answers, apply};
 use rcgen::CertificateParams;
 use time::{Duration, OffsetDateTime};

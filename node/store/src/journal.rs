@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use posthouse_cluster::Timestamp;
-use posthouse_message::{MailAddress, date_time, encode_words, write_addresses};
+use posthouse_mime::{MailAddress, date_time, encode_words, write_addresses};
 
 use crate::{
     Flags, FolderUse, MailboxId, Message, NewItem, Refusal, Request, Response, StoreError, Stores,
@@ -113,7 +113,7 @@ impl Stores {
 
 #[cfg(test)]
 mod tests {
-    use posthouse_message::{Header, decode_words};
+    use posthouse_mime::{Header, decode_words};
 
     use super::*;
 

@@ -51,7 +51,7 @@ pub use emails::*;
 pub use journal::Deed;
 pub use moves::*;
 pub use objects::*;
-pub use posthouse_message::{Facts, MailAddress, MailEnvelope, ObjectKind, Part, Structure};
+pub use posthouse_mime::{Facts, MailAddress, MailEnvelope, ObjectKind, Part, Structure};
 pub use request::*;
 pub use response::*;
 pub use sorted::{Sorted, Way};

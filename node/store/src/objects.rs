@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
-use posthouse_message::{Facts, ObjectKind};
+use posthouse_mime::{Facts, ObjectKind};
 use serde::{Deserialize, Serialize};
 
 use crate::{

@@ -9,7 +9,7 @@ use axum::{
     http::{HeaderMap, StatusCode},
     routing::{post, put},
 };
-use posthouse_backups::Repository;
+use posthouse_backup::Repository;
 use posthouse_cluster::env::BoxFuture;
 use serde::{Deserialize, Serialize};
 use tokio::{

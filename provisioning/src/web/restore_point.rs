@@ -8,8 +8,8 @@ use axum::{
     http::{HeaderMap, StatusCode},
     routing::post,
 };
-use posthouse_backups::{BackupError, PointInfo, Repository};
-use posthouse_places::Location;
+use posthouse_backup::{BackupError, PointInfo, Repository};
+use posthouse_remote_storage::Location;
 use serde::{Deserialize, Serialize};
 
 use super::{Refusal, Shared, WebSetup, admit, restore::refused};

@@ -1,4 +1,4 @@
-//! What other servers keep in files: see [`posthouse_foreign::fuzz::files`].
+//! What other servers keep in files: see [`posthouse_import::fuzz::files`].
 #![no_main]
 
 const SEEDS: &[&[u8]] = &[
@@ -14,5 +14,5 @@ const SEEDS: &[&[u8]] = &[
 ];
 
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
-    posthouse_foreign::fuzz::files(data)
+    posthouse_import::fuzz::files(data)
 });

@@ -1,4 +1,4 @@
-//! What another IMAP server answers: see [`posthouse_foreign::imap::fuzz`].
+//! What another IMAP server answers: see [`posthouse_import::imap::fuzz`].
 #![no_main]
 
 const SEEDS: &[&str] = &[
@@ -8,4 +8,4 @@ const SEEDS: &[&str] = &[
     "* 1 FETCH (BODY[] {3}\r\na\r\n UID 1)\r\n+ go\r\n",
 ];
 
-libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| posthouse_foreign::imap::fuzz(data));
+libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| posthouse_import::imap::fuzz(data));

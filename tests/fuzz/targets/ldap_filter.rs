@@ -1,4 +1,4 @@
-//! A search filter in BER, down to whom it finds: see [`posthouse_addressbook::fuzz::filter`].
+//! A search filter in BER, down to whom it finds: see [`posthouse_ldap::fuzz::filter`].
 #![no_main]
 
 use posthouse_fuzz::{nest, tlv};
@@ -18,4 +18,4 @@ fn seeds() -> [Vec<u8>; 6] {
     ]
 }
 
-libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(seeds()), |data: &[u8]| posthouse_addressbook::fuzz::filter(data));
+libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(seeds()), |data: &[u8]| posthouse_ldap::fuzz::filter(data));

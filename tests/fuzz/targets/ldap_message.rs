@@ -1,4 +1,4 @@
-//! What an LDAP client sends, as a stream: see [`posthouse_addressbook::fuzz::messages`].
+//! What an LDAP client sends, as a stream: see [`posthouse_ldap::fuzz::messages`].
 #![no_main]
 
 use posthouse_fuzz::{nest, tlv};
@@ -26,4 +26,4 @@ fn seeds() -> Vec<Vec<u8>> {
     seeds
 }
 
-libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(seeds()), |data: &[u8]| posthouse_addressbook::fuzz::messages(data));
+libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(seeds()), |data: &[u8]| posthouse_ldap::fuzz::messages(data));

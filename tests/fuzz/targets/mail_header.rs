@@ -2,7 +2,7 @@
 #![no_main]
 
 use posthouse_cluster::Timestamp;
-use posthouse_message::Header;
+use posthouse_mime::Header;
 use posthouse_smtp::message::complete;
 
 const SEEDS: &[&str] = &[

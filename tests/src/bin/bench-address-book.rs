@@ -40,19 +40,13 @@ async fn main() -> Result<()> {
     let tls = certificate()?;
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let port = listener.local_addr()?.port();
-    let context = posthouse_addressbook::Context::new(directory, auth, tls, Gate::new());
+    let context = posthouse_ldap::Context::new(directory, auth, tls, Gate::new());
     std::fs::write(
         ready,
         serde_json::json!({ "port": port, "pid": std::process::id() }).to_string(),
     )?;
     let stop = CancellationToken::new();
-    posthouse_addressbook::serve(
-        listener,
-        posthouse_addressbook::Mode::Tls,
-        Arc::new(context),
-        stop,
-    )
-    .await;
+    posthouse_ldap::serve(listener, posthouse_ldap::Mode::Tls, Arc::new(context), stop).await;
     Ok(())
 }
 

@@ -7,7 +7,7 @@ use std::{ffi::OsStr, fs, os::unix::ffi::OsStrExt, path::Path};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, future::join_all, stream};
-use posthouse_places::{Fault, Kind, Location, Place, Result, join, net, shown};
+use posthouse_remote_storage::{Fault, Kind, Location, Place, Result, join, net, shown};
 use posthouse_tests::clients::wait_for;
 use serde_json::{Value, json};
 

@@ -4,7 +4,7 @@ use std::{fs, io::BufReader, path::Path};
 
 use anyhow::{Context, Result, ensure};
 use posthouse_archive::{CheckedExport, EXPORT_DONE, check_export};
-use posthouse_local::client::Client;
+use posthouse_datadir::client::Client;
 use serde_json::{Value, json};
 
 use super::Session;

@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, Subcommand};
-use posthouse_backups::{
+use posthouse_backup::{
     Job, PlanView, PointInfo, RehearsalReport, Retention, RunReport, Timetable,
 };
 use serde_json::{Value, json};

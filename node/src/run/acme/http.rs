@@ -17,7 +17,7 @@ use hyper::{
     header,
 };
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
-use posthouse_local::web_client::{self, Reach};
+use posthouse_datadir::web_client::{self, Reach};
 use rustls::ClientConfig;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use tokio::time::timeout;

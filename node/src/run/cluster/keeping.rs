@@ -4,7 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use posthouse_directory::Keeping;
-use posthouse_keeping::{catch_up, clean::Cleaner, kept};
+use posthouse_retention::{catch_up, clean::Cleaner, kept};
 
 use super::Cluster;
 

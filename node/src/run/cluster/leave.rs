@@ -3,9 +3,9 @@
 use std::sync::atomic::Ordering;
 
 use posthouse_cluster::{NodeId, network::Network, placement};
+use posthouse_datadir::write_file;
 use posthouse_directory::{Actor, Change, NodeState};
 use posthouse_http::ClusterError;
-use posthouse_local::write_file;
 
 use super::{Cluster, control::changed, on_disk};
 

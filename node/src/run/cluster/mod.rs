@@ -39,9 +39,9 @@ use posthouse_cluster::{
     link::{Links, Peer},
     network::{Network, Service},
 };
+use posthouse_datadir::{Layout, NodeConfig};
 use posthouse_directory::{Directory, NodeInfo};
 use posthouse_http::SourceControl;
-use posthouse_local::{Layout, NodeConfig};
 use posthouse_migration::{Migrations, Runner};
 use posthouse_provisioning::Parts;
 use posthouse_smtp::history::History;

@@ -11,7 +11,7 @@ use posthouse_directory::{
     AccountId, Actor, Change, ChangeError, ChangeRefusal, KeptMailbox, MailboxMove, MoveState,
     Share, Space, StoreId, Succession, Update,
 };
-use posthouse_keeping::kept::check_not_held;
+use posthouse_retention::kept::check_not_held;
 use posthouse_store::{MailboxId, Refusal, Request, Response};
 use tokio::sync::broadcast::error::RecvError;
 

@@ -5,12 +5,12 @@ use posthouse_cluster::{
     network::Network,
     placement::{self, Rules, View},
 };
+use posthouse_datadir::nearly_full;
 use posthouse_directory::{NodeInfo, NodeState, StoreInfo};
 use posthouse_http::{
     AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus,
     ClusterStore, DomainGroupView, MembershipChange, PlannedAction,
 };
-use posthouse_local::nearly_full;
 
 use super::{
     Cluster,

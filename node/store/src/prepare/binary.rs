@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use posthouse_message::fields::Fields;
+use posthouse_mime::fields::Fields;
 
 use crate::{Part, Structure};
 

@@ -1,7 +1,7 @@
 //! Which messages a message answers (RFC 5256 §3, REFERENCES, step 1), as hashes.
 
 use bytes::Bytes;
-use posthouse_message::fields::{Fields, unfold};
+use posthouse_mime::fields::{Fields, unfold};
 
 use super::StoredBody;
 use crate::bodylog::BodyLog;

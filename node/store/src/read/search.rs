@@ -1,7 +1,7 @@
 //! Search: first by what the index and the texts in memory have, then, for those left undecided, by the message itself.
 
 use memchr::memmem;
-use posthouse_message::Date;
+use posthouse_mime::Date;
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{

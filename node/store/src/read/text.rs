@@ -7,7 +7,7 @@ use mail_parser::decoders::{
     base64::base64_decode, charsets::map::charset_decoder, html::html_to_text,
 };
 use memchr::memmem;
-use posthouse_message::{Header, decode_words, quoted_printable};
+use posthouse_mime::{Header, decode_words, quoted_printable};
 
 use super::fold::fold;
 use crate::{Part, Structure};

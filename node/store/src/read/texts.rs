@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use memchr::memmem;
 use parking_lot::{Mutex, MutexGuard};
-use posthouse_message::decode_words;
+use posthouse_mime::decode_words;
 use rusqlite::{Connection, params};
 
 use super::{

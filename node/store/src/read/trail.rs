@@ -1,7 +1,7 @@
 //! Reading the trail of a mailbox.
 
 use posthouse_cluster::Timestamp;
-use posthouse_message::decode_words;
+use posthouse_mime::decode_words;
 use rusqlite::Connection;
 
 use super::fold::fold;

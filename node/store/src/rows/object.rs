@@ -1,6 +1,6 @@
 //! Rows of objects.
 
-use posthouse_message::{Facts, ObjectKind};
+use posthouse_mime::{Facts, ObjectKind};
 use rusqlite::{Connection, Row, params};
 
 use super::{cached, signed, unsigned};

@@ -32,7 +32,7 @@ export function lines(text: string): string[] {
   return text.split(/[\n,;]/).map((line) => line.trim()).filter((line) => line !== "");
 }
 
-/** Inserts an apostrophe wherever a spreadsheet program could read the start of a formula. The rule is that of `escape_formulas` in `node/foreign/src/spreadsheet.rs`. */
+/** Inserts an apostrophe wherever a spreadsheet program could read the start of a formula. The rule is that of `escape_formulas` in `node/lib/import/src/spreadsheet.rs`. */
 export function escapeFormulas(cell: string): string {
   return cell.replace(/[^,\t\r\n]+/g, (piece: string): string => (/^[\s'"]*[-=+@＝＋－＠]/.test(piece) ? `'${piece}` : piece));
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use posthouse_places::Place;
+use posthouse_remote_storage::Place;
 use posthouse_tests::{
     node::{PASSWORD, TestNode},
     wire::{Imap, Smtp},

@@ -7,7 +7,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-use posthouse_places::{Fault, Location};
+use posthouse_remote_storage::{Fault, Location};
 use posthouse_tests::clients::wait_for;
 
 pub(crate) const SECRET: &str = "Gr\u{fc}n-und-blau-7";

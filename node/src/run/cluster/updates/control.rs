@@ -4,15 +4,15 @@ use std::{io::Read, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use posthouse_datadir::{
+    door::{self, Outcome},
+    fetch,
+    web_client::Reach,
+};
 use posthouse_directory::{Actor, NodeInfo};
 use posthouse_http::{
     ClusterError, ClusterResult, InstalledRelease, NoUpdates, NodeUpdate, OfferedUpdate,
     RoundState, UpdateControl, UpdateRound, UpdateStatus,
-};
-use posthouse_local::{
-    door::{self, Outcome},
-    fetch,
-    web_client::Reach,
 };
 use tokio::sync::mpsc;
 

@@ -1,10 +1,10 @@
-//! Asking the machine that this node runs on: see [`posthouse_local::door`].
+//! Asking the machine that this node runs on: see [`posthouse_datadir::door`].
 
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
-use posthouse_local::door::{Answer, Question, Releases, SOCKET};
+use posthouse_datadir::door::{Answer, Question, Releases, SOCKET};
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
     net::UnixStream,

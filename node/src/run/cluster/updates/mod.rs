@@ -17,8 +17,8 @@ use std::{
 use bytes::Bytes;
 use parking_lot::Mutex;
 use posthouse_cluster::network::{Network, Service};
+use posthouse_datadir::{door, write_file};
 use posthouse_http::{RoundState, UpdateRound};
-use posthouse_local::{door, write_file};
 use tokio::{sync::mpsc, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 

@@ -8,8 +8,8 @@ use posthouse_cluster::{
     env::BoxFuture,
     network::{Handler, LinkError, Network, Service},
 };
+use posthouse_datadir::door::{self, Releases};
 use posthouse_http::UpdateRound;
-use posthouse_local::door::{self, Releases};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{Updates, offer::Offer};

@@ -166,7 +166,7 @@ impl Round {
 
 #[cfg(test)]
 mod tests {
-    use posthouse_local::door::{Outcome, Releases};
+    use posthouse_datadir::door::{Outcome, Releases};
 
     use super::{
         super::peers::{NodeSaid, Work},

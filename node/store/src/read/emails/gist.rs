@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use mail_parser::decoders::html::html_to_text;
-use posthouse_message::decode_words;
+use posthouse_mime::decode_words;
 
 use crate::{
     Email, Gist, Part, Structure,

@@ -1,0 +1,263 @@
+//! What the console shows above its menu.
+
+use std::{net::IpAddr, path::Path};
+
+use nix::sys::statvfs::statvfs;
+use posthouse_cluster::placement::Rules;
+use posthouse_datadir::{
+    Layout, Port, addresses, nearly_full,
+    notice::{self, ANSWERS_FILE, ANSWERS_PROBLEM, SetupNotice},
+    read_untrusted, tls, url,
+};
+use ring::digest;
+use rustls_pki_types::{CertificateDer, pem::PemObject};
+
+use crate::{NO_DATA, encryption, installer, node_config, problem_file, qr, update};
+
+/// How far the node is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Phase {
+    /// Started from a medium that only installs.
+    Medium,
+    /// The data partition cannot be used.
+    NoData,
+    /// It starts.
+    Starting,
+    /// It waits to be set up.
+    Unset,
+    /// It is set up.
+    SetUp,
+}
+
+/// Everything that is shown.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct View {
+    pub(super) phase: Phase,
+    host: String,
+    serves: bool,
+    addresses: Vec<IpAddr>,
+    notice: Option<SetupNotice>,
+    fingerprint: String,
+    warnings: Vec<String>,
+}
+
+impl View {
+    /// Looks.
+    pub(super) fn now(data: &Path) -> Self {
+        let config = node_config(data).unwrap_or_default();
+        let notice = SetupNotice::read();
+        let phase = match () {
+            () if installer::on_medium() => Phase::Medium,
+            () if Path::new(NO_DATA).exists() => Phase::NoData,
+            () if notice.is_some() => Phase::Unset,
+            () if !config.host.is_empty() => Phase::SetUp,
+            () => Phase::Starting,
+        };
+        let serves = Layout { data: data.to_owned() }.addresses().exists();
+        let port = config.addresses().into_iter().find(|(port, _)| *port == Port::Admin);
+        let notice = notice.or_else(|| {
+            port.map(|(_, address)| SetupNotice { code: String::new(), port: address.port() })
+        });
+        Self {
+            phase,
+            host: config.host,
+            serves,
+            addresses: addresses(),
+            notice,
+            fingerprint: fingerprint(data).unwrap_or_default(),
+            warnings: warnings(data, phase),
+        }
+    }
+
+    /// The lines.
+    pub(super) fn lines(&self) -> Vec<String> {
+        let version = update::running().unwrap_or_else(|| env!("CARGO_PKG_VERSION").to_owned());
+        let mut lines = vec![format!("Posthouse {version}   {}", self.host)];
+        lines.push(
+            match (self.phase, self.serves) {
+                (Phase::Medium, _) => "This medium installs Posthouse on a disk of this machine.",
+                (Phase::NoData, _) => "The data partition cannot be used.",
+                (Phase::Starting, _) => "The node is starting.",
+                (Phase::Unset, _) => "This node is not set up yet. In a browser, open",
+                (Phase::SetUp, true) => "This node serves. Administration in a browser:",
+                (Phase::SetUp, false) => "The node is set up and starting.",
+            }
+            .to_owned(),
+        );
+        lines.extend(self.warnings.iter().map(|warning| format!("! {warning}")));
+        if matches!(self.phase, Phase::Unset | Phase::SetUp) {
+            self.ways(&mut lines);
+        }
+        lines
+    }
+
+    fn ways(&self, lines: &mut Vec<String>) {
+        let Some(notice) = &self.notice else { return };
+        let urls: Vec<String> =
+            self.addresses.iter().map(|address| url(*address, notice.port)).collect();
+        // the code brings its own margin
+        if self.phase != Phase::Unset {
+            lines.push(String::new());
+        }
+        if urls.is_empty() {
+            lines.push("  (no address yet: connect a cable, or choose Network below)".to_owned());
+        }
+        let mut facts: Vec<String> = urls.iter().take(4).map(|url| format!("  {url}")).collect();
+        if !notice.code.is_empty() {
+            facts.push(String::new());
+            facts.push(format!("  Set-up code:  {}", notice.code));
+        }
+        if !self.fingerprint.is_empty() {
+            facts.push(String::new());
+            facts.push("  Fingerprint of its certificate (SHA-256):".to_owned());
+            facts.extend(grouped(&self.fingerprint).map(|line| format!("    {line}")));
+        }
+        // beside each other, so that all of it fits a screen of 24 lines
+        let code = match (self.phase, urls.first()) {
+            (Phase::Unset, Some(url)) => qr::lines(url),
+            _ => Vec::new(),
+        };
+        const WIDTH: usize = 48;
+        for row in 0..facts.len().max(code.len()) {
+            let fact = facts.get(row).map_or("", String::as_str);
+            let code = code.get(row).map_or("", String::as_str);
+            lines.push(format!("{fact:WIDTH$}{code}").trim_end().to_owned());
+        }
+    }
+}
+
+fn warnings(data: &Path, phase: Phase) -> Vec<String> {
+    let mut all = Vec::new();
+    all.extend(update::warning());
+    let about_disk = match phase {
+        Phase::NoData if encryption::device().is_some() => {
+            Some("It is encrypted. Restart to type its recovery key.")
+        }
+        Phase::NoData if installer::too_small() => Some(
+            "The disk has no room for it: make the disk 4 GiB or larger, for instance in the hypervisor, and restart.",
+        ),
+        Phase::NoData => Some("See the support bundle, or reset to factory state."),
+        Phase::Unset | Phase::SetUp if encryption::lacks_recovery_key() => {
+            Some("Nobody has the recovery key of the disk: choose Disk encryption.")
+        }
+        _ => None,
+    };
+    all.extend(about_disk.map(str::to_owned));
+    // on a medium, and without a data partition, it is memory
+    if !matches!(phase, Phase::Medium | Phase::NoData)
+        && let Ok(disk) = statvfs(data)
+    {
+        let size = |blocks: u64| blocks.saturating_mul(disk.fragment_size());
+        let told = about_room(size(disk.blocks_available()), size(disk.blocks()));
+        all.extend(told.map(str::to_owned));
+    }
+    // why offered answers were not taken
+    let problems = [problem_file(), data.join(ANSWERS_PROBLEM)];
+    all.extend(problems.iter().flat_map(|path| told(read_untrusted(path))));
+    let reasons = told(notice::not_ready());
+    all.extend(reasons.iter().map(|reason| format!("The node is not ready: {reason}")));
+    if data.join(ANSWERS_FILE).exists() {
+        all.push("Answers wait to be applied; setting up by hand throws them away.".to_owned());
+    }
+    all
+}
+
+/// What somebody else wrote for whoever stands here, as far as it fits.
+fn told(bytes: Option<Vec<u8>>) -> Vec<String> {
+    let bytes = bytes.unwrap_or_default();
+    let text = String::from_utf8_lossy(&bytes);
+    let lines = text.lines().take(3);
+    lines.map(|line| line.chars().filter(|c| !c.is_control()).take(200).collect()).collect()
+}
+
+/// What is to be said of the data partition's room, in bytes. Without numbers: what is shown anew at every change cannot
+/// be read.
+fn about_room(free: u64, total: u64) -> Option<&'static str> {
+    match () {
+        () if free < Rules::default().low_disk => Some(
+            "The disk is full: new mail waits at its senders. Make the disk larger and restart.",
+        ),
+        () if nearly_full(free, total) => {
+            Some("The disk is nearly full. Make it larger and restart, or move mailboxes away.")
+        }
+        () => None,
+    }
+}
+
+/// SHA-256 of the certificate that browsers see.
+fn fingerprint(data: &Path) -> Option<String> {
+    let folder = Layout { data: data.to_owned() }.tls();
+    let pem = read_untrusted(&tls::in_use(&folder).0)?;
+    let certificate = CertificateDer::pem_slice_iter(&pem).next()?.ok()?;
+    let hash = digest::digest(&digest::SHA256, &certificate);
+    let pairs: Vec<String> = hash.as_ref().iter().map(|byte| format!("{byte:02X}")).collect();
+    Some(pairs.join(":"))
+}
+
+/// Eight bytes a line, as browsers show it.
+fn grouped(fingerprint: &str) -> impl Iterator<Item = String> {
+    let pairs: Vec<&str> = fingerprint.split(':').collect();
+    pairs.chunks(8).map(|line| line.join(":")).collect::<Vec<_>>().into_iter()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_that_waits_shows_all_that_a_browser_needs_on_one_screen() {
+        let view = View {
+            phase: Phase::Unset,
+            host: String::new(),
+            serves: true,
+            addresses: vec!["192.168.100.200".parse().unwrap(), "fd00::2".parse().unwrap()],
+            notice: Some(SetupNotice { code: "ABCD-EFGH".into(), port: 4040 }),
+            fingerprint: ["AB"; 32].join(":"),
+            warnings: vec![],
+        };
+        let lines = view.lines();
+        let text = lines.join("\n");
+        for part in
+            ["https://192.168.100.200:4040/", "https://[fd00::2]:4040/", "ABCD-EFGH", "AB:AB", "█"]
+        {
+            assert!(text.contains(part), "{part} in {text}");
+        }
+        // the menu follows below
+        assert!(lines.len() <= 17, "{} lines", lines.len());
+        assert!(lines.iter().all(|line| line.chars().count() <= 80), "{text}");
+    }
+
+    #[test]
+    fn a_disk_that_fills_is_named_before_it_is_full() {
+        const MIB: u64 = 1 << 20;
+        for (free, total, told) in [
+            (2000, 4000, None),
+            (1000, 16_000, Some("nearly full")),
+            (130, 2000, Some("nearly full")),
+            (100, 2000, Some("The disk is full")),
+            (0, 16_000, Some("The disk is full")),
+        ] {
+            let found = about_room(free * MIB, total * MIB);
+            let fits = match (found, told) {
+                (Some(found), Some(told)) => found.contains(told),
+                (found, told) => found == told,
+            };
+            assert!(fits, "{free} of {total} MiB: {found:?}");
+        }
+    }
+
+    #[test]
+    fn without_an_address_the_way_on_is_told() {
+        let view = View {
+            phase: Phase::Unset,
+            host: String::new(),
+            serves: true,
+            addresses: vec![],
+            notice: Some(SetupNotice::default()),
+            fingerprint: String::new(),
+            warnings: vec!["line 3".into()],
+        };
+        let text = view.lines().join("\n");
+        assert!(text.contains("choose Network") && text.contains("! line 3"), "{text}");
+    }
+}

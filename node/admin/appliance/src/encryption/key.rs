@@ -1,0 +1,129 @@
+//! The recovery key: what opens an encrypted disk when the machine's TPM does not.
+
+use std::{fmt, fs, io::Write, os::unix::fs::OpenOptionsExt, path::PathBuf};
+
+use anyhow::{Context, Result};
+use ring::rand::{SecureRandom, SystemRandom};
+use zeroize::Zeroizing;
+
+use crate::RUNTIME;
+
+/// Sixteen letters that lie on the same keys of all Latin keyboards (systemd's recovery keys have the same): at the
+/// prompt nobody knows yet which keyboard it is.
+const LETTERS: &[u8; 16] = b"cbdefghijklnrtuv";
+/// Random bytes in a key; each is two letters.
+const BYTES: usize = 16;
+/// Letters between two dashes.
+const GROUP: usize = 4;
+
+/// A recovery key, as it stands on paper.
+pub(super) struct RecoveryKey(Zeroizing<String>);
+
+impl RecoveryKey {
+    /// A new one.
+    pub(super) fn generate() -> Result<Self> {
+        let mut bytes = Zeroizing::new([0_u8; BYTES]);
+        let filled = SystemRandom::new().fill(bytes.as_mut_slice());
+        filled.ok().context("the system gives no random numbers")?;
+        let letter = |value: u8| char::from(LETTERS[usize::from(value & 15)]);
+        let letters = bytes.iter().flat_map(|byte| [letter(byte >> 4), letter(*byte)]);
+        Ok(Self::grouped(letters))
+    }
+
+    /// What somebody typed; `None` if it cannot be one.
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        let letters = text.chars().filter(|c| c.is_alphanumeric()).map(|c| c.to_ascii_lowercase());
+        let letters: Zeroizing<Vec<char>> = Zeroizing::new(letters.collect());
+        let known = letters.iter().all(|c| u8::try_from(*c).is_ok_and(|c| LETTERS.contains(&c)));
+        (known && letters.len() == BYTES * 2).then(|| Self::grouped(letters.iter().copied()))
+    }
+
+    fn grouped(letters: impl Iterator<Item = char>) -> Self {
+        // never grows: what it would leave behind is not wiped
+        let mut text = Zeroizing::new(String::with_capacity(BYTES * 2 + BYTES * 2 / GROUP));
+        for (position, letter) in letters.enumerate() {
+            if position > 0 && position % GROUP == 0 {
+                text.push('-');
+            }
+            text.push(letter);
+        }
+        Self(text)
+    }
+
+    /// As it is written down, and as any Linux takes it.
+    pub(super) fn text(&self) -> &str {
+        &self.0
+    }
+
+    /// The end, by which somebody shows that it was written down.
+    pub(super) fn last_group(&self) -> &str {
+        self.0.rsplit('-').next().unwrap_or_default()
+    }
+}
+
+/// It opens everything: no log shall have it.
+impl fmt::Debug for RecoveryKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("RecoveryKey(…)")
+    }
+}
+
+/// A key as a file in memory, for tools that take no other; gone with this value.
+pub(super) struct KeyFile(PathBuf);
+
+impl KeyFile {
+    pub(super) fn new(key: &RecoveryKey) -> Result<Self> {
+        let mut number = [0_u8; 8];
+        let filled = SystemRandom::new().fill(&mut number);
+        filled.ok().context("the system gives no random numbers")?;
+        let name = format!("key-{:016x}", u64::from_le_bytes(number));
+        let file = Self(PathBuf::from(RUNTIME).join(name));
+        let options = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&file.0);
+        options?.write_all(key.text().as_bytes())?;
+        Ok(file)
+    }
+
+    pub(super) fn path(&self) -> &str {
+        self.0.to_str().unwrap_or_default()
+    }
+}
+
+impl Drop for KeyFile {
+    fn drop(&mut self) {
+        let _ = posthouse_datadir::erase(&self.0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_taken_however_it_is_typed() {
+        let key = RecoveryKey::generate().unwrap();
+        let text = key.text().to_owned();
+        assert_eq!(text.len(), 39);
+        assert_eq!(text.split('-').map(str::len).collect::<Vec<_>>(), [4; 8]);
+        assert!(text.ends_with(key.last_group()) && key.last_group().len() == 4);
+        let typed =
+            [text.clone(), text.to_uppercase(), text.replace('-', ""), text.replace('-', "  ")];
+        for typed in typed {
+            assert_eq!(RecoveryKey::parse(&format!(" {typed}\r")).unwrap().text(), text, "{typed}");
+        }
+        assert_ne!(RecoveryKey::generate().unwrap().text(), text);
+    }
+
+    #[test]
+    fn what_cannot_be_a_key_is_none() {
+        let long = "cbde".repeat(9);
+        for text in ["", "cbde", "cbde-cbde-cbde-cbde-cbde-cbde-cbde-cbda", &long, "ü"] {
+            assert!(RecoveryKey::parse(text).is_none(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_key_is_not_in_what_is_logged() {
+        let key = RecoveryKey::parse(&"cbde".repeat(8)).unwrap();
+        assert!(!format!("{key:?}").contains("cbde"));
+    }
+}

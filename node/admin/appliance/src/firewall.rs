@@ -1,0 +1,87 @@
+//! The firewall: exactly the ports that the node listens on, from the table that it listens by.
+
+use std::{
+    collections::BTreeSet,
+    io::Write,
+    path::Path,
+    process::{Command, Stdio},
+};
+
+use anyhow::{Context, Result, bail};
+
+use posthouse_datadir::NodeConfig;
+
+/// Puts the rules into effect, all at once.
+pub(super) fn apply(data: &Path) -> Result<()> {
+    // a file that cannot be read stops the node with a reason; the pages for set-up are still let in
+    let config = super::node_config(data).unwrap_or_default();
+    let mut nft = Command::new("nft").args(["-f", "-"]).stdin(Stdio::piped()).spawn()?;
+    let mut input = nft.stdin.take().context("nft takes no rules")?;
+    input.write_all(rules(&config).as_bytes())?;
+    drop(input);
+    if !nft.wait()?.success() {
+        bail!("the firewall's rules were refused");
+    }
+    Ok(())
+}
+
+fn rules(config: &NodeConfig) -> String {
+    let open = config.addresses().into_iter().filter(|(_, address)| !address.ip().is_loopback());
+    let ports: BTreeSet<u16> = open.map(|(_, address)| address.port()).filter(|p| *p > 0).collect();
+    let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
+    let services = match ports.is_empty() {
+        true => String::new(),
+        false => format!("        tcp dport {{ {} }} accept\n", ports.join(", ")),
+    };
+    // numbers of ICMP and ICMPv6: there is no list of names in the image
+    format!(
+        "flush ruleset
+table inet posthouse {{
+    chain input {{
+        type filter hook input priority filter; policy drop;
+        ct state established,related accept
+        ct state invalid drop
+        iif lo accept
+        meta l4proto {{ 1, 58 }} accept
+        udp dport 68 accept
+        udp sport 547 udp dport 546 accept
+{services}    }}
+    chain forward {{
+        type filter hook forward priority filter; policy drop;
+    }}
+}}
+"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use posthouse_datadir::Port;
+
+    #[test]
+    fn what_listens_is_let_in_and_nothing_else() {
+        let mut config = NodeConfig::default();
+        config.listen.insert(Port::Smtp, vec![]);
+        config.listen.insert(Port::Imap, vec!["127.0.0.1:143".parse().unwrap()]);
+        config.listen.insert(Port::Https, vec!["[::]:8443".parse().unwrap()]);
+        let rules = rules(&config);
+        let line = rules.lines().find(|line| line.contains("tcp dport")).unwrap();
+        let ports: Vec<u16> = line
+            .split(|c: char| !c.is_ascii_digit())
+            .filter_map(|word| word.parse().ok())
+            .collect();
+        assert!(ports.contains(&8443) && ports.contains(&4040) && ports.contains(&993), "{line}");
+        assert!(!ports.contains(&25) && !ports.contains(&143) && !ports.contains(&443), "{line}");
+        assert!(rules.contains("policy drop"));
+    }
+
+    #[test]
+    fn a_node_without_open_ports_gets_rules_that_are_whole() {
+        let mut config = NodeConfig::default();
+        for (port, _) in config.addresses() {
+            config.listen.insert(port, vec![]);
+        }
+        assert!(!rules(&config).contains("tcp dport"));
+    }
+}

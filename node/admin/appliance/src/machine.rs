@@ -1,0 +1,190 @@
+//! Settings of the machine, as answers and as a file: keyboard, time, network.
+
+use std::{net::IpAddr, path::Path};
+
+use anyhow::Result;
+use posthouse_datadir::{ports, write_file};
+use serde::{Deserialize, Serialize};
+
+use super::STATE;
+
+/// Name of the file in the appliance's state.
+const FILE: &str = "machine.toml";
+/// Largest number of a VLAN (IEEE 802.1Q).
+const MAX_VLAN: u16 = 4094;
+
+/// Settings of the machine; in an answers file the table `machine`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct Machine {
+    /// Layout of the keyboard at the console, as in `us` or `de-latin1`; empty: `us`.
+    pub(super) keyboard: String,
+    /// Time zone such as `Europe/Berlin`; empty: UTC.
+    pub(super) time_zone: String,
+    /// Time servers; empty: those of DHCP, else the pool of Debian.
+    pub(super) time_servers: Vec<String>,
+    /// Network.
+    pub(super) network: Network,
+    /// Services that listen elsewhere or nowhere, as `posthouse ports` takes them: `pop3=off`, `smtp=2525`. Only an answer:
+    /// what is in effect, the node's folder says.
+    #[serde(skip_serializing)]
+    pub(super) ports: Vec<String>,
+    /// Encrypt the disk before anything is stored. Only an answer: what is in effect, the disk says.
+    #[serde(skip_serializing)]
+    pub(super) encrypt: bool,
+}
+
+/// How the machine is connected.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct Network {
+    /// Name or hardware address of the interface; empty: every Ethernet interface.
+    pub(super) interface: String,
+    /// Number of the VLAN that the cable carries tagged; left out: untagged.
+    pub(super) vlan: Option<u16>,
+    /// Address with prefix, such as `192.0.2.10/24`; empty: by DHCP.
+    pub(super) addresses: Vec<String>,
+    /// Gateway; empty: none.
+    pub(super) gateway: String,
+    /// DNS servers; empty: those of DHCP.
+    pub(super) dns: Vec<String>,
+}
+
+impl Machine {
+    /// The settings in effect; defaults where there are none or they are damaged.
+    pub(super) fn load() -> Self {
+        let text = std::fs::read_to_string(Path::new(STATE).join(FILE)).unwrap_or_default();
+        toml::from_str(&text).unwrap_or_default()
+    }
+
+    /// Keeps them.
+    pub(super) fn save(&self) -> Result<()> {
+        write_file(&Path::new(STATE).join(FILE), toml::to_string_pretty(self)?.as_bytes(), false)
+    }
+
+    /// What is wrong with them: the field and what would be right.
+    pub(super) fn problem(&self) -> Option<(&'static str, &'static str)> {
+        let network = &self.network;
+        let word =
+            |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || "._-/+".contains(c));
+        let rows: [(bool, &str, &str); 8] = [
+            (
+                ports::can_be_applied(&self.ports),
+                "ports",
+                "service and port, such as pop3=off or smtp=2525, each port once,",
+            ),
+            (
+                word(&self.keyboard) && !self.keyboard.contains('/'),
+                "keyboard",
+                "a layout such as us or de-latin1",
+            ),
+            (
+                word(&self.time_zone)
+                    && !self.time_zone.contains("..")
+                    && !self.time_zone.starts_with('/'),
+                "time_zone",
+                "such as Europe/Berlin",
+            ),
+            (
+                self.time_servers.iter().all(|server| word(server)),
+                "time_servers",
+                "names or addresses",
+            ),
+            (
+                is_interface(&network.interface),
+                "network.interface",
+                "a name such as enp1s0 or a hardware address",
+            ),
+            (
+                network.vlan.is_none_or(|vlan| (1..=MAX_VLAN).contains(&vlan)),
+                "network.vlan",
+                "a number from 1 to 4094",
+            ),
+            (
+                network.addresses.iter().all(|one| is_network(one)),
+                "network.addresses",
+                "address and prefix, such as 192.0.2.10/24",
+            ),
+            (
+                network.gateway.is_empty() || is_address(&network.gateway),
+                "network.gateway",
+                "an address",
+            ),
+        ];
+        let wrong = rows.into_iter().find(|row| !row.0).map(|row| (row.1, row.2));
+        let dns = network.dns.iter().all(|one| is_address(one));
+        wrong.or_else(|| (!dns).then_some(("network.dns", "addresses")))
+    }
+
+    /// Takes the table `machine` out of an answers file.
+    pub(super) fn take(table: &mut toml::Table) -> Result<Option<Self>> {
+        let Some(value) = table.remove("machine") else { return Ok(None) };
+        let machine: Self = value.try_into().map_err(|error: toml::de::Error| {
+            anyhow::anyhow!("[machine]: {}", super::provision::without_values(error.message()))
+        })?;
+        match machine.problem() {
+            Some((field, right)) => anyhow::bail!("machine.{field}: {right} is needed"),
+            None => Ok(Some(machine)),
+        }
+    }
+}
+
+pub(super) fn is_address(text: &str) -> bool {
+    text.parse::<IpAddr>().is_ok()
+}
+
+/// An address with the length of its network's prefix.
+pub(super) fn is_network(text: &str) -> bool {
+    let Some((address, prefix)) = text.split_once('/') else { return false };
+    let most = if address.contains(':') { 128 } else { 32 };
+    is_address(address) && prefix.parse::<u8>().is_ok_and(|length| (1..=most).contains(&length))
+}
+
+fn is_interface(text: &str) -> bool {
+    text.len() < 32 && text.chars().all(|c| c.is_ascii_alphanumeric() || "._-:".contains(c))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_wrong_setting_is_named() {
+        let cases = [
+            ("", None),
+            ("keyboard = 'de-latin1'\ntime_zone = 'Europe/Berlin'", None),
+            (
+                "network.addresses = ['192.0.2.10/24', 'fd00::2/64']\nnetwork.gateway = '192.0.2.1'",
+                None,
+            ),
+            ("network.addresses = ['192.0.2.10']", Some("network.addresses")),
+            ("network.addresses = ['192.0.2.10/33']", Some("network.addresses")),
+            ("network.gateway = 'router'", Some("network.gateway")),
+            ("network.vlan = 4095", Some("network.vlan")),
+            ("network.interface = 'eth0\\n[Network]'", Some("network.interface")),
+            ("network.dns = ['x']", Some("network.dns")),
+            ("ports = ['pop3=off', 'smtp=2525']", None),
+            ("ports = ['smtp=25', 'imap=25']", Some("ports")),
+            ("time_zone = '../../etc/shadow'", Some("time_zone")),
+            ("time_zone = '/etc/shadow'", Some("time_zone")),
+            ("keyboard = 'us; reboot'", Some("keyboard")),
+            ("time_servers = ['a\\nb']", Some("time_servers")),
+        ];
+        for (text, expected) in cases {
+            let text = text.replace("'", "\"");
+            let machine: Machine = toml::from_str(&text).unwrap();
+            assert_eq!(machine.problem().map(|problem| problem.0), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn the_table_is_taken_out_of_the_answers_and_the_rest_stays() {
+        let mut table: toml::Table =
+            toml::from_str("host = 'a.b'\n[machine.network]\nvlan = 7").unwrap();
+        let machine = Machine::take(&mut table).unwrap().unwrap();
+        assert_eq!(machine.network.vlan, Some(7));
+        assert_eq!(table.keys().collect::<Vec<_>>(), ["host"]);
+        let mut wrong: toml::Table = toml::from_str("[machine]\nkeybord = 'us'").unwrap();
+        assert!(format!("{:#}", Machine::take(&mut wrong).unwrap_err()).contains("keybord"));
+    }
+}

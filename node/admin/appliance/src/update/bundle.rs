@@ -1,0 +1,356 @@
+//! An update in one file: a signed manifest, then the parts that it names.
+//!
+//! ```text
+//! "posthouse-update 1\n" | length of the manifest (u32, big endian) | manifest (JSON) | Ed25519 signature (64 bytes)
+//! | part | part | …
+//! ```
+//!
+//! The signature is over [`CONTEXT`] and the manifest; the manifest has size and SHA-256 of each part. So nothing is
+//! written anywhere before the signature was found good, and nothing is used before its hash was.
+
+use std::{
+    fs,
+    io::{Read, Write},
+    os::unix::fs::OpenOptionsExt,
+    path::Path,
+};
+
+use anyhow::{Context, Result, bail, ensure};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use posthouse_datadir::{format, write_file};
+use ring::{
+    digest,
+    signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey},
+};
+use serde::{Deserialize, Serialize};
+
+const MAGIC: &[u8] = b"posthouse-update 1\n";
+/// What is signed begins with this: a signature for something else is none for an update.
+const CONTEXT: &[u8] = b"posthouse update manifest 1\0";
+/// Largest manifest in bytes.
+const MAX_MANIFEST: u32 = 64 << 10;
+/// Largest part in bytes.
+const MAX_PART: u64 = 1 << 30;
+const SIGNATURE: usize = 64;
+const CHUNK: usize = 1 << 20;
+
+/// The parts of a release, in the order in which they are written: the root last, since it is the largest. A later release
+/// may hold more, which this one checks and leaves out.
+pub(super) const PARTS: [&str; 5] =
+    ["posthouse.efi", "vmlinuz", "initrd", "release.cfg", "root.img"];
+
+/// What an update holds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Manifest {
+    /// Version of the release.
+    pub(super) version: String,
+    /// Time of its commit, in seconds since 1970.
+    pub(super) built: i64,
+    /// The oldest format of data whose programs can go on with what it writes.
+    #[serde(default)]
+    pub(super) readable_since: u32,
+    /// Its parts, in the order in which they follow.
+    pub(super) parts: Vec<Part>,
+}
+
+/// One part.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Part {
+    /// One of [`PARTS`], or what only later releases know.
+    pub(super) name: String,
+    /// Bytes.
+    pub(super) size: u64,
+    /// Hash in hexadecimal.
+    pub(super) sha256: String,
+}
+
+impl Part {
+    /// Whether this release knows what to do with it.
+    pub(super) fn is_known(&self) -> bool {
+        PARTS.contains(&self.name.as_str())
+    }
+}
+
+/// A key whose updates are trusted.
+#[derive(Clone, Debug)]
+pub(super) struct TrustedKey(Vec<u8>);
+
+impl TrustedKey {
+    /// Reads a file with the key in base64.
+    pub(super) fn read(path: &Path) -> Result<Self> {
+        let text = fs::read_to_string(path)?;
+        let line = text.lines().rfind(|line| !line.starts_with('#')).unwrap_or_default();
+        let key = STANDARD.decode(line.trim()).context("it is not a key in base64")?;
+        ensure!(key.len() == 32, "an Ed25519 key has 32 bytes");
+        Ok(Self(key))
+    }
+
+    /// All keys of a folder (`*.pub`).
+    pub(super) fn folder(folder: &Path) -> Vec<Self> {
+        let entries =
+            fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+        let keys = entries.filter(|path| path.extension().is_some_and(|end| end == "pub"));
+        keys.filter_map(|path| Self::read(&path).ok()).collect()
+    }
+}
+
+/// Reads the head of an update. An error says why it cannot be trusted.
+pub(super) fn open(input: &mut impl Read, trusted: &[TrustedKey]) -> Result<Manifest> {
+    let mut magic = [0; MAGIC.len()];
+    input.read_exact(&mut magic).context("it is too short to be an update")?;
+    ensure!(magic == MAGIC, "this is not an update of Posthouse");
+    let mut length = [0; 4];
+    input.read_exact(&mut length)?;
+    let length = u32::from_be_bytes(length);
+    ensure!(length <= MAX_MANIFEST, "this is not an update of Posthouse");
+    let mut manifest = vec![0; usize::try_from(length)?];
+    input.read_exact(&mut manifest).context("the file is cut off")?;
+    let mut signature = [0; SIGNATURE];
+    input.read_exact(&mut signature).context("the file is cut off")?;
+    let signed = [CONTEXT, &manifest].concat();
+    let good = |key: &TrustedKey| {
+        UnparsedPublicKey::new(&ED25519, &key.0).verify(&signed, &signature).is_ok()
+    };
+    ensure!(trusted.iter().any(good), "it is not signed by a key that this node trusts");
+    let manifest: Manifest = serde_json::from_slice(&manifest).context("its list is damaged")?;
+    check(&manifest)?;
+    Ok(manifest)
+}
+
+fn check(manifest: &Manifest) -> Result<()> {
+    let word = |c: char| c.is_ascii_alphanumeric() || ".-~".contains(c);
+    let version = &manifest.version;
+    ensure!(
+        version.starts_with(|c: char| c.is_ascii_digit())
+            && version.len() <= 64
+            && version.chars().all(word),
+        "the name of its version cannot be used"
+    );
+    let known: Vec<_> = manifest
+        .parts
+        .iter()
+        .filter(|part| part.is_known())
+        .map(|part| part.name.as_str())
+        .collect();
+    ensure!(known == PARTS, "it does not hold the parts of a release");
+    ensure!(manifest.parts.iter().all(|part| part.size <= MAX_PART), "a part is too large");
+    Ok(())
+}
+
+/// Copies one part out of the update; an error if it is not what the manifest says.
+pub(super) fn copy_part(
+    input: &mut impl Read,
+    part: &Part,
+    output: &mut impl Write,
+    mut progress: impl FnMut(u64),
+) -> Result<()> {
+    let mut hash = digest::Context::new(&digest::SHA256);
+    let mut buffer = vec![0; CHUNK];
+    let mut left = part.size;
+    while left > 0 {
+        let want = usize::try_from(left)?.min(CHUNK);
+        let count = input.read(&mut buffer[..want])?;
+        if count == 0 {
+            bail!("the update is cut off in {}", part.name);
+        }
+        hash.update(&buffer[..count]);
+        output
+            .write_all(&buffer[..count])
+            .with_context(|| format!("{} cannot be written", part.name))?;
+        left -= count as u64;
+        progress(part.size - left);
+    }
+    ensure!(hex(hash.finish().as_ref()) == part.sha256, "{} is damaged in the update", part.name);
+    Ok(())
+}
+
+/// Hash and size of something.
+pub(super) fn sum(name: &str, input: &mut impl Read, most: u64) -> Result<Part> {
+    let mut hash = digest::Context::new(&digest::SHA256);
+    let mut buffer = vec![0; CHUNK];
+    let mut input = input.take(most);
+    let mut size = 0;
+    loop {
+        let count = input.read(&mut buffer)?;
+        if count == 0 {
+            break;
+        }
+        size += count as u64;
+        hash.update(&buffer[..count]);
+    }
+    Ok(Part { name: name.to_owned(), size, sha256: hex(hash.finish().as_ref()) })
+}
+
+/// Makes an update out of a folder with the parts.
+pub(super) fn pack(
+    folder: &Path,
+    version: &str,
+    built: i64,
+    key: &Path,
+    output: &mut impl Write,
+) -> Result<()> {
+    pack_parts(&PARTS, folder, version, built, key, output)
+}
+
+fn pack_parts(
+    names: &[&str],
+    folder: &Path,
+    version: &str,
+    built: i64,
+    key: &Path,
+    output: &mut impl Write,
+) -> Result<()> {
+    let key = read_key(key)?;
+    let mut parts = Vec::new();
+    for name in names {
+        let mut file = fs::File::open(folder.join(name)).with_context(|| (*name).to_owned())?;
+        parts.push(sum(name, &mut file, MAX_PART)?);
+    }
+    let readable_since = format::READABLE_SINCE;
+    let manifest = Manifest { version: version.to_owned(), built, readable_since, parts };
+    check(&manifest)?;
+    let manifest = serde_json::to_vec(&manifest)?;
+    output.write_all(MAGIC)?;
+    output.write_all(&u32::try_from(manifest.len())?.to_be_bytes())?;
+    output.write_all(&manifest)?;
+    output.write_all(key.sign(&[CONTEXT, &manifest].concat()).as_ref())?;
+    for name in names {
+        std::io::copy(&mut fs::File::open(folder.join(name))?, output)?;
+    }
+    output.flush()?;
+    Ok(())
+}
+
+fn read_key(path: &Path) -> Result<Ed25519KeyPair> {
+    Ed25519KeyPair::from_pkcs8(&fs::read(path).context("the key cannot be read")?)
+        .map_err(|_| anyhow::anyhow!("the key is damaged"))
+}
+
+/// Puts a plain Ed25519 signature of a file (64 bytes) beside it, as `FILE.sig`.
+pub(super) fn sign(path: &Path, key: &Path) -> Result<()> {
+    let mut beside = path.as_os_str().to_owned();
+    beside.push(".sig");
+    let signature = read_key(key)?.sign(&fs::read(path)?);
+    write_file(Path::new(&beside), signature.as_ref(), false)
+}
+
+/// Makes a new key to sign updates with: the secret one at `path`, the public one beside it.
+pub(super) fn new_key(path: &Path) -> Result<()> {
+    let secret = Ed25519KeyPair::generate_pkcs8(&ring::rand::SystemRandom::new())
+        .map_err(|_| anyhow::anyhow!("no key can be made"))?;
+    let pair = Ed25519KeyPair::from_pkcs8(secret.as_ref())
+        .map_err(|_| anyhow::anyhow!("no key can be made"))?;
+    let public = format!("{}\n", STANDARD.encode(pair.public_key().as_ref()));
+    // never over one that is in use: what it signed could not be updated any more
+    let file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path);
+    let mut file = file.with_context(|| format!("{} cannot be made", path.display()))?;
+    file.write_all(secret.as_ref())?;
+    file.sync_all()?;
+    let mut beside = path.as_os_str().to_owned();
+    beside.push(".pub");
+    write_file(Path::new(&beside), public.as_bytes(), false)
+}
+
+pub(super) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn packed(folder: &Path) -> (Vec<u8>, Vec<TrustedKey>) {
+        for name in PARTS {
+            fs::write(folder.join(name), format!("content of {name}")).unwrap();
+        }
+        new_key(&folder.join("key")).unwrap();
+        let mut bundle = Vec::new();
+        pack(folder, "1.2.3", 5, &folder.join("key"), &mut bundle).unwrap();
+        (bundle, TrustedKey::folder(folder))
+    }
+
+    fn read(bundle: &[u8], trusted: &[TrustedKey]) -> Result<Vec<String>> {
+        let mut input = bundle;
+        let manifest = open(&mut input, trusted)?;
+        let mut parts = Vec::new();
+        for part in &manifest.parts {
+            let mut content = Vec::new();
+            copy_part(&mut input, part, &mut content, |_| {})?;
+            parts.push(String::from_utf8(content)?);
+        }
+        Ok(parts)
+    }
+
+    #[test]
+    fn what_was_packed_is_read_and_any_changed_byte_is_noticed() {
+        let folder = tempfile::tempdir().unwrap();
+        let (bundle, trusted) = packed(folder.path());
+        assert_eq!(
+            read(&bundle, &trusted).unwrap(),
+            PARTS.map(|name| format!("content of {name}"))
+        );
+        for position in 0..bundle.len() {
+            let mut altered = bundle.clone();
+            altered[position] ^= 1;
+            assert!(read(&altered, &trusted).is_err(), "byte {position}");
+        }
+        for length in 0..bundle.len() {
+            assert!(read(&bundle[..length], &trusted).is_err(), "{length} bytes");
+        }
+    }
+
+    #[test]
+    fn a_later_release_may_hold_parts_that_this_one_does_not_know_but_lacks_none() {
+        let folder = tempfile::tempdir().unwrap();
+        let (_, trusted) = packed(folder.path());
+        fs::write(folder.path().join("firmware"), "content of firmware").unwrap();
+        let all = [&PARTS[..2], &["firmware"], &PARTS[2..]].concat();
+        let key = folder.path().join("key");
+        let pack = |names: &[&str], bundle: &mut Vec<u8>| {
+            pack_parts(names, folder.path(), "2.0.0", 5, &key, bundle)
+        };
+        let mut bundle = Vec::new();
+        pack(&all, &mut bundle).unwrap();
+        let names: Vec<_> = all.iter().map(|name| format!("content of {name}")).collect();
+        assert_eq!(read(&bundle, &trusted).unwrap(), names);
+        let manifest = open(&mut bundle.as_slice(), &trusted).unwrap();
+        let known = manifest.parts.iter().filter(|part| part.is_known());
+        assert_eq!(known.count(), PARTS.len());
+        for wrong in [&PARTS[1..], &[PARTS[0], PARTS[0]], &[&PARTS[..], &["root.img"]].concat()] {
+            assert!(pack(wrong, &mut Vec::new()).is_err(), "{wrong:?}");
+        }
+    }
+
+    #[test]
+    fn a_stranger_s_key_is_not_trusted_nor_is_no_key() {
+        let folder = tempfile::tempdir().unwrap();
+        let (bundle, _) = packed(folder.path());
+        let other = tempfile::tempdir().unwrap();
+        new_key(&other.path().join("key")).unwrap();
+        for trusted in [TrustedKey::folder(other.path()), Vec::new()] {
+            let error = read(&bundle, &trusted).unwrap_err();
+            assert!(error.to_string().contains("not signed by a key"), "{error:#}");
+        }
+    }
+
+    #[test]
+    fn a_new_key_never_replaces_one() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("key");
+        new_key(&path).unwrap();
+        let first = fs::read(&path).unwrap();
+        assert!(new_key(&path).is_err());
+        assert_eq!(fs::read(&path).unwrap(), first);
+    }
+
+    #[test]
+    fn a_version_that_would_be_a_path_is_refused() {
+        let folder = tempfile::tempdir().unwrap();
+        packed(folder.path());
+        let mut bundle = Vec::new();
+        let key = folder.path().join("key");
+        for version in ["../1", "-1", ".1", "v1", ""] {
+            assert!(pack(folder.path(), version, 5, &key, &mut bundle).is_err(), "{version}");
+        }
+    }
+}

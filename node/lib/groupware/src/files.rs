@@ -1,0 +1,297 @@
+//! Calendar files: many events in one text, to be taken in or handed out.
+
+use std::collections::HashMap;
+
+use ical::tree::{
+    cst::{IcalCst, IcalItem},
+    line::IcalLine,
+};
+
+use posthouse_mime::ObjectKind;
+
+use crate::{
+    calendar::{Calendar, Invalid, MARK, MAX_SIZE, trees},
+    lines::{Component, Edit, Property, escaped, put_parameter},
+    when::{read, written},
+    zones::{MAX_DEFINITION, Zone, Zones},
+};
+
+/// How many times larger than one object a file may be: ten years of a busy calendar have 11 MB, an address book with pictures has 40.
+pub(crate) const OBJECTS: usize = 3;
+/// Most bytes of a file that is taken in.
+pub const MAX_FILE: usize = OBJECTS * MAX_SIZE;
+/// Lines with times that are told on the clock of a calendar.
+const TIMES: [&str; 5] = ["DTSTART", "DTEND", "RECURRENCE-ID", "RDATE", "EXDATE"];
+
+/// Events, tasks and notes of a file, each as it can be stored alone. Those without a UID get one from `uid`.
+pub fn split(
+    text: &[u8],
+    zones: &Zones,
+    mut uid: impl FnMut() -> String,
+) -> Result<Vec<Vec<u8>>, Invalid> {
+    let trees = trees(text.strip_prefix(MARK).unwrap_or(text), OBJECTS)?;
+    let mut calendars = trees.iter().filter(|tree| Component(tree).is("VCALENDAR")).peekable();
+    if calendars.peek().is_none() {
+        return Err(Invalid::NoCalendar);
+    }
+    let (mut objects, mut size) = (Vec::new(), 0);
+    for calendar in calendars {
+        let whole = Component(calendar);
+        // Google's and Apple's files tell their zone in a line of their own
+        let zone = whole.text("X-WR-TIMEZONE").and_then(|name| zones.named(name.trim()));
+        let definitions: HashMap<String, &IcalCst<'_>> = (whole.components())
+            .filter(|part| part.is("VTIMEZONE"))
+            .filter_map(|part| Some((part.text("TZID")?.trim().to_owned(), part.0)))
+            .collect();
+        // some programs give a task the UID of its event
+        let mut found: HashMap<(ObjectKind, String), usize> = HashMap::new();
+        let mut grouped: Vec<Vec<IcalCst<'_>>> = Vec::new();
+        for item in whole.components() {
+            let Some(kind) = crate::kind(&item.name()) else { continue };
+            let mut part = item.copy();
+            let name = item.text("UID").map(|uid| uid.trim().to_owned()).unwrap_or_else(|| {
+                let new = uid();
+                part.drop("UID");
+                part.put("UID", &new);
+                new
+            });
+            if let Some(zone) = &zone {
+                tell(&mut part, zone);
+            }
+            let place = *found.entry((kind, name)).or_insert(grouped.len());
+            match grouped.get_mut(place) {
+                Some(parts) => parts.push(part),
+                None => grouped.push(vec![part]),
+            }
+        }
+        for parts in grouped {
+            let object = object(whole, &definitions, parts, zones);
+            // each of them gets the zones that the file has once
+            size += object.len();
+            if size > 4 * MAX_FILE {
+                return Err(Invalid::TooLarge);
+            }
+            objects.push(object);
+        }
+    }
+    Ok(objects)
+}
+
+/// Parts of one UID with the time zones that they use.
+fn object<'c>(
+    whole: Component<'c>,
+    definitions: &HashMap<String, &IcalCst<'c>>,
+    parts: Vec<IcalCst<'c>>,
+    zones: &Zones,
+) -> Vec<u8> {
+    let mut tree = IcalCst::v2();
+    let product = whole.first("PRODID").map(|line| line.value().into_owned());
+    tree.push_line(IcalLine::text("PRODID", product.unwrap_or_else(|| crate::PRODUCT.into())));
+    for name in used(&parts) {
+        let definition = definitions.get(name.trim()).map(|definition| definition.to_bytes());
+        let definition = definition.filter(|text| text.len() <= MAX_DEFINITION);
+        if let Some(Ok(definition)) = definition.as_deref().map(IcalCst::parse) {
+            tree.push_component(definition.into_static());
+        }
+    }
+    let first = parts.first().and_then(|part| read(&Component(part).first("DTSTART")?.value()));
+    for part in parts {
+        tree.push_component(part);
+    }
+    zones.complete(&mut tree, first.map_or(0, |(at, ..)| at));
+    tree.to_bytes()
+}
+
+/// Names of zones that parts use.
+fn used(parts: &[IcalCst<'_>]) -> Vec<String> {
+    let lines = parts.iter().flat_map(|part| Component(part).properties());
+    let mut names: Vec<String> =
+        lines.filter_map(|line| Some(line.parameter("TZID")?.into_owned())).collect();
+    names.sort();
+    names.dedup();
+    names
+}
+
+/// Tells times without a zone on the clock of a calendar, and the beginning of a series that is told in UTC: or else it would move by
+/// an hour in summer.
+fn tell(part: &mut IcalCst<'_>, zone: &Zone) {
+    let repeats = Component(part).first("RRULE").is_some();
+    let lines = part.items.iter_mut().filter_map(|item| match item {
+        IcalItem::Prop(line) => Some(line),
+        _ => None,
+    });
+    for line in lines {
+        let told = Property(line);
+        let value = told.value().trim().to_owned();
+        let is_time = TIMES.iter().any(|name| told.is(name)) && told.parameter("TZID").is_none();
+        let times: Option<Vec<_>> = value.split(',').map(read).collect();
+        let Some(times) = times.filter(|times| is_time && times.iter().all(|(_, day, _)| !day))
+        else {
+            continue;
+        };
+        let is_utc = times.iter().any(|(.., utc)| *utc);
+        if is_utc && !repeats {
+            continue;
+        }
+        let local =
+            |(at, _, utc): (i64, bool, bool)| written(if utc { zone.local(at) } else { at }, false);
+        let value = times.into_iter().map(local).collect::<Vec<_>>().join(",");
+        line.value = IcalLine::text("", value).value;
+        put_parameter(line, "TZID", zone.name());
+    }
+}
+
+/// One file of many objects, for whoever subscribes to a calendar or takes it along.
+pub fn joined<'c>(
+    objects: impl IntoIterator<Item = &'c Calendar<'c>>,
+    name: &str,
+    zones: &Zones,
+    now: i64,
+) -> Vec<u8> {
+    let mut head = IcalCst::v2();
+    head.push_line(IcalLine::text("PRODID", crate::PRODUCT));
+    for line in ["NAME", "X-WR-CALNAME"] {
+        head.push_line(IcalLine::text(line, escaped(name)));
+    }
+    // zones first: some programs read a file once, from its beginning
+    let (mut defined, mut items) = (HashMap::<String, Vec<u8>>::new(), Vec::new());
+    for calendar in objects {
+        let parts: Vec<IcalCst<'_>> = calendar.items().map(|item| item.copy()).collect();
+        let mut names = HashMap::new();
+        for used in used(&parts) {
+            // names that we know always mean the same
+            let is_known = zones.named(&used).is_some();
+            if is_known && defined.contains_key(&used) {
+                continue;
+            }
+            let own = calendar.components().find(|part| {
+                part.is("VTIMEZONE")
+                    && part.text("TZID").is_some_and(|name| name.trim() == used.trim())
+            });
+            let text = match (is_known, own) {
+                (false, Some(own)) => own.0.to_bytes(),
+                _ => zones.definition(&used, now).unwrap_or_default().into_bytes(),
+            };
+            // the same name for different zones: each program has its own "Customized Time Zone"
+            let mut name = used.clone();
+            for number in 2..100 {
+                if defined.get(&name).is_none_or(|known| *known == text) {
+                    break;
+                }
+                name = format!("{used} {number}");
+            }
+            defined.entry(name.clone()).or_insert(text);
+            if name != used {
+                names.insert(used, name);
+            }
+        }
+        for mut part in parts {
+            if !names.is_empty() {
+                rename(&mut part, &names);
+            }
+            items.extend(part.to_bytes());
+        }
+    }
+    let end = head.end.take();
+    let mut text = head.to_bytes();
+    let mut defined: Vec<_> = defined.into_iter().collect();
+    defined.sort();
+    for (name, definition) in defined {
+        if let Ok(mut zone) = IcalCst::parse(&definition)
+            && zone.begin.is_some()
+        {
+            zone.put("TZID", &name);
+            text.extend(zone.to_bytes());
+        }
+    }
+    text.extend(items);
+    head.items.clear();
+    (head.begin, head.end) = (None, end);
+    text.extend(head.to_bytes());
+    text
+}
+
+fn rename(part: &mut IcalCst<'_>, names: &HashMap<String, String>) {
+    for item in &mut part.items {
+        let IcalItem::Prop(line) = item else { continue };
+        let name = Property(line).parameter("TZID").and_then(|name| names.get(&*name));
+        if let Some(name) = name {
+            put_parameter(line, "TZID", name);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{dates, facts, filter::Span};
+
+    fn starts(text: &[u8], zones: &Zones) -> Vec<String> {
+        let calendar = Calendar::parse(text).unwrap();
+        facts(&calendar, zones).unwrap();
+        let span = Span { from: read("20260601").unwrap().0, to: read("20261231").unwrap().0 };
+        dates(&calendar, zones, span).iter().map(|date| written(date.start, false)).collect()
+    }
+
+    const OWN: &str = "BEGIN:VTIMEZONE\r\nTZID:Own\r\nBEGIN:STANDARD\r\nDTSTART:19700101T000000\r\n\
+                       TZOFFSETFROM:+0300\r\nTZOFFSETTO:+0300\r\nEND:STANDARD\r\nEND:VTIMEZONE\r\n";
+
+    #[test]
+    fn a_file_becomes_single_objects() {
+        let file = format!(
+            "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nMETHOD:PUBLISH\r\nX-WR-TIMEZONE:Europe/Berlin\r\n{OWN}\
+             BEGIN:VEVENT\r\nUID:1\r\nDTSTART:20260928T070000Z\r\nRRULE:FREQ=MONTHLY;COUNT=3\r\nEND:VEVENT\r\n\
+             BEGIN:VEVENT\r\nDTSTART;TZID=Own:20260601T120000\r\nEND:VEVENT\r\n\
+             BEGIN:VEVENT\r\nUID:1\r\nRECURRENCE-ID:20261028T080000Z\r\nDTSTART:20261029T080000Z\r\nEND:VEVENT\r\n\
+             BEGIN:VEVENT\r\nUID:2\r\nDTSTART:20260601T120000\r\nEND:VEVENT\r\n\
+             END:VCALENDAR\r\nBEGIN:VCALENDAR\r\nBEGIN:VTODO\r\nUID:3\r\nDUE:20260601T120000Z\r\nEND:VTODO\r\nEND:VCALENDAR\r\n"
+        );
+        let zones = Zones::default();
+        let objects = split(file.as_bytes(), &zones, || "new".into()).unwrap();
+        let found: Vec<_> = objects.iter().map(|text| starts(text, &zones)).collect();
+        // nine o'clock in Berlin, in winter too
+        let series = ["20260928T070000", "20261029T080000", "20261128T080000"].map(str::to_owned);
+        let single = |time: &str| vec![time.to_owned()];
+        assert_eq!(
+            found,
+            [
+                series.to_vec(),
+                single("20260601T090000"),
+                single("20260601T100000"),
+                single("20260601T120000"),
+            ]
+        );
+        let text = String::from_utf8_lossy(&objects[0]);
+        assert!(text.contains("TZID:Europe/Berlin") && !text.contains("TZID:Own"), "{text}");
+        assert!(!text.contains("METHOD"), "{text}");
+        assert_eq!(split(b"x", &zones, String::new), Err(Invalid::NoCalendar));
+    }
+
+    #[test]
+    fn objects_become_a_file_and_keep_their_times() {
+        let object = |uid: &str, zone: &str, definition: &str| {
+            format!(
+                "BEGIN:VCALENDAR\r\n{definition}BEGIN:VEVENT\r\nUID:{uid}\r\n\
+                 DTSTART;TZID={zone}:20260601T120000\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n"
+            )
+        };
+        let texts = [
+            object("1", "Own", OWN),
+            object("2", "Own", &OWN.replace("+03", "+04")),
+            object("3", "Own", OWN),
+            object("4", "Europe/Berlin", ""),
+        ];
+        let calendars = texts.each_ref().map(|text| Calendar::parse(text.as_bytes()).unwrap());
+        let zones = Zones::default();
+        let file = joined(&calendars, "Mine, all mine", &zones, 1_780_272_000);
+        let text = String::from_utf8_lossy(&file);
+        assert_eq!(text.matches("BEGIN:VTIMEZONE").count(), 3, "{text}");
+        assert!(text.contains("X-WR-CALNAME:Mine\\, all mine\r\n"), "{text}");
+        let again = split(&file, &zones, String::new).unwrap();
+        let found: Vec<_> = again.iter().flat_map(|text| starts(text, &zones)).collect();
+        assert_eq!(
+            found,
+            ["20260601T090000", "20260601T080000", "20260601T090000", "20260601T100000"]
+        );
+    }
+}

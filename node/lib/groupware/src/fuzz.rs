@@ -1,0 +1,230 @@
+//! Entries of the fuzzer. Panics where a promise does not hold.
+
+use std::sync::LazyLock;
+
+use posthouse_mime::Facts;
+
+use crate::{
+    Calendar, Card, MAX_ANSWERED, Selection, Version, Wanted, Zones, booking, busy, card_matches,
+    cards, dates, facts, files,
+    filter::{CardFilter, ComponentFilter, MatchType, PropertyFilter, Span, TextMatch},
+    itip::{self, Owner, Received},
+    matches, message, sharing, widest, written_as,
+};
+
+/// The first of June 2026.
+const NOW: i64 = 1_780_272_000;
+const YEAR: Span = Span { from: NOW, to: NOW + 366 * 86_400 };
+
+/// Read once: most of the time would go into it.
+static ZONES: LazyLock<Zones> =
+    LazyLock::new(|| Zones::default().at("Europe/Berlin").unwrap_or_default());
+
+/// Takes any bytes as an object of a calendar, and does everything with it. What is not changed stays as it was; all dates lie
+/// where the facts say; a message that is sent can be read, and changes nothing when it comes twice.
+pub fn calendar(data: &[u8]) {
+    crate::js::fuzz(data, &ZONES);
+    let Ok(calendar) = Calendar::parse(data) else { return };
+    assert_eq!(calendar.to_bytes(), data, "it was changed");
+    let zones = &*ZONES;
+    let found = dates(&calendar, zones, YEAR);
+    assert!(found.len() <= MAX_ANSWERED);
+    let span = Some(YEAR);
+    for kind in ["VEVENT", "VTODO", "VALARM", "VFREEBUSY"] {
+        let inner = ComponentFilter { name: kind.into(), span, ..ComponentFilter::default() };
+        let components = vec![inner];
+        let filter = ComponentFilter { name: "VCALENDAR".into(), components, ..Default::default() };
+        let is_found = matches(&calendar, zones, &filter);
+        if let Ok(Facts { first, last, .. }) = facts(&calendar, zones) {
+            let outside = found.iter().find(|date| date.start < first || date.end > last);
+            assert!(outside.is_none(), "{outside:?} lies outside of {first} to {last}");
+            let widest = widest(&filter);
+            assert!(
+                !is_found || (first < widest.to && last >= widest.from),
+                "{kind} is not in its span"
+            );
+        }
+    }
+    let expanded = written_as(&calendar, zones, &Wanted { expand: span, ..Wanted::default() });
+    let expanded = Calendar::parse(&expanded).expect("an expanded object can be read");
+    assert!(expanded.items().all(|item| item.first("RRULE").is_none()));
+    let limited = written_as(&calendar, zones, &Wanted { limit: span, ..Wanted::default() });
+    Calendar::parse(&limited).expect("a limited object can be read");
+    Calendar::parse(&sharing::redacted(&calendar, "Busy")).expect("a redacted object can be read");
+    Calendar::parse(&sharing::with_own_alarms(&calendar, &calendar, zones))
+        .expect("it can be read");
+    for object in files::split(data, zones, || "new".into()).unwrap_or_default() {
+        let object = Calendar::parse(&object).expect("an object of a file can be read");
+        assert!(object.uid().is_some());
+        let file = files::joined([&object], "All", zones, NOW);
+        Calendar::parse(&file).expect("a file of one object can be read");
+    }
+    let taken = busy::merged(busy::of(&calendar, zones, YEAR, &[]));
+    assert!(taken.is_sorted_by(|one, next| one.to <= next.from), "{taken:?}");
+    let room = booking::Room { addresses: &[], zones, now: NOW };
+    room.answer(&calendar, Calendar::parse(&calendar.to_bytes()), booking::WINDOW_DAYS);
+    meeting(&calendar, zones);
+}
+
+/// Its organiser sends it, its first guest gets it twice and answers.
+fn meeting(calendar: &Calendar<'_>, zones: &Zones) {
+    let organizer = calendar.items().find_map(|item| crate::address(item.first("ORGANIZER")?));
+    let Some(organizer) = organizer else { return };
+    let addresses = [organizer.clone()];
+    let owner = Owner { addresses: &addresses, zones, now: NOW, previous: None };
+    let Ok(scheduled) = itip::stored(None, calendar, owner) else { return };
+    for sent in &scheduled.messages {
+        let text = message::mail(sent, zones, 1_780_272_000, "<1@example.org>");
+        assert!(
+            text.split(|byte| *byte == b'\n').all(|line| line.len() < 998),
+            "a line is too long"
+        );
+        let addresses = [sent.to.first().expect("somebody gets it").clone()];
+        let guest = Owner { addresses: &addresses, ..owner };
+        let sent = Calendar::parse(&sent.object).expect("a message can be read");
+        let Received::Store { object: stored, .. } = itip::receive(&sent, None, &organizer, guest)
+        else {
+            continue;
+        };
+        let stored = Calendar::parse(&stored).expect("what is stored can be read");
+        let again = itip::receive(&sent, Some(&stored), &organizer, guest);
+        assert!(matches!(again, Received::Nothing(_)), "it came twice and changed something");
+        for answer in itip::removed(&stored, guest, true).unwrap_or_default() {
+            let answer = Calendar::parse(&answer.object).expect("an answer can be read");
+            itip::receive(&answer, Some(calendar), &addresses[0], owner);
+        }
+    }
+    let _ = itip::removed(calendar, owner, true);
+}
+
+/// Takes any bytes as a file of contacts. Each of them can be stored alone, and then reads as itself.
+pub fn contacts(data: &[u8]) {
+    crate::js::fuzz(data, &ZONES);
+    let Ok(found) = cards(data) else { return };
+    for mut card in found {
+        card.ensure_uid("new");
+        let text = card.to_bytes();
+        let alone = Card::parse(&text).expect("a card can be read alone");
+        assert_eq!(alone.to_bytes(), text);
+        assert_eq!(alone.facts(), card.facts());
+        for version in [Version::Three, Version::Four] {
+            let text = alone.in_version(version);
+            let other = Card::parse(&text).expect("a converted card can be read");
+            assert_eq!(other.version(), Some(version));
+        }
+        assert!(card_matches(&alone, &CardFilter::default()));
+        let texts = vec![TextMatch {
+            text: "a".into(),
+            how: MatchType::Contains,
+            exact: false,
+            negate: false,
+        }];
+        let property = PropertyFilter { name: "FN".into(), texts, ..PropertyFilter::default() };
+        card_matches(&alone, &CardFilter { properties: vec![property], all: true });
+        alone.written_as(&Selection {
+            name: "VCARD".into(),
+            properties: Some(Vec::new()),
+            components: None,
+        });
+    }
+}
+
+/// Objects to begin with.
+pub const CALENDARS: &[&[u8]] = &[
+    b"BEGIN:VCALENDAR\r\nVERSION:2.0\r\nBEGIN:VTIMEZONE\r\nTZID:Own\r\nBEGIN:STANDARD\r\nDTSTART:16010101T030000\r\n\
+      TZOFFSETFROM:+0200\r\nTZOFFSETTO:+0100\r\nRRULE:FREQ=YEARLY;BYDAY=-1SU;BYMONTH=10\r\nEND:STANDARD\r\nEND:VTIMEZONE\r\n\
+      BEGIN:VEVENT\r\nUID:1\r\nDTSTAMP:20260101T000000Z\r\nSEQUENCE:1\r\nDTSTART;TZID=Own:20260601T090000\r\nDTEND;TZID=Own:20260601T100000\r\n\
+      RRULE:FREQ=MONTHLY;BYDAY=1MO,-1FR;BYSETPOS=1;UNTIL=20270101T000000Z\r\nEXDATE;TZID=Own:20260706T090000\r\n\
+      SUMMARY:Tea\r\nORGANIZER;CN=Anna:mailto:anna@example.org\r\nATTENDEE;PARTSTAT=NEEDS-ACTION;CN=Ben:mailto:ben@example.org\r\n\
+      BEGIN:VALARM\r\nTRIGGER:-PT15M\r\nREPEAT:2\r\nDURATION:PT5M\r\nEND:VALARM\r\nEND:VEVENT\r\n\
+      BEGIN:VEVENT\r\nUID:1\r\nRECURRENCE-ID;RANGE=THISANDFUTURE:20260803T070000Z\r\nDTSTART:20260804T070000Z\r\nDURATION:P1D\r\n\
+      ATTENDEE:mailto:cara@example.org\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n",
+    b"BEGIN:VCALENDAR\nBEGIN:VTODO\nUID:2\nDUE;VALUE=DATE:20260605\nRRULE:FREQ=DAILY;COUNT=5\nRDATE;VALUE=PERIOD:20260701T000000Z/PT2H\n\
+      STATUS:NEEDS-ACTION\nCLASS:PRIVATE\nEND:VTODO\nEND:VCALENDAR\n",
+    b"BEGIN:VCALENDAR\nBEGIN:VEVENT\nUID:3\nDTSTART;VALUE=DATE:20260601\nRRULE:FREQ=YEARLY;BYWEEKNO=1,-1;BYYEARDAY=1;WKST=SU\n\
+      X-MICROSOFT-CDO-BUSYSTATUS:OOF\nEND:VEVENT\nEND:VCALENDAR\n",
+];
+
+/// Cards to begin with.
+pub const CONTACTS: &[&[u8]] = &[
+    b"BEGIN:VCARD\r\nVERSION:3.0\r\nFN:Anna\r\nitem1.EMAIL;TYPE=\"WORK,x\":anna@example.org\r\nEND:VCARD\r\n",
+    b"BEGIN:VCARD\nVERSION:4.0\nUID:urn:uuid:1\nKIND:group\nFN:Team\nEND:VCARD\nBEGIN:VCARD\nVERSION:2.1\nN;ENCODING=QUOTED-PRINTABLE:=C3=\n=A4\nEND:VCARD\n",
+];
+
+#[cfg(test)]
+mod tests {
+    use rand::{Rng, SeedableRng, seq::IndexedRandom};
+    use rand_chacha::ChaCha8Rng;
+
+    use super::*;
+
+    /// What programs write, and what breaks readers.
+    const PIECES: [&[u8]; 24] = [
+        b"\r\n",
+        b"\n ",
+        b"\r",
+        b";",
+        b":",
+        b",",
+        b"\"",
+        b"=",
+        b"-",
+        b"0",
+        b"9999999999",
+        b"\xff",
+        b"\0",
+        b"SECONDLY",
+        b"YEARLY",
+        b"INTERVAL=4294967295",
+        b"COUNT=0",
+        b"20261025T023000",
+        b"00010101",
+        b"99991231T235960",
+        b"P-1W",
+        b"BEGIN:VEVENT\n",
+        b"END:VEVENT\n",
+        b"TZID=",
+    ];
+
+    fn mutated(seed: &[u8], random: &mut ChaCha8Rng) -> Vec<u8> {
+        let mut data = seed.to_vec();
+        for _ in 0..random.random_range(1..6) {
+            let from = random.random_range(0..data.len());
+            let to = (from + random.random_range(0..12)).min(data.len());
+            match random.random_range(0..4) {
+                0 => drop(data.drain(from..to)),
+                1 => drop(data.splice(from..to, PIECES.choose(random).unwrap().iter().copied())),
+                2 => data.iter_mut().skip(from).take(1).for_each(|byte| *byte = random.random()),
+                _ => {
+                    let lines: Vec<&[u8]> = seed.split_inclusive(|byte| *byte == b'\n').collect();
+                    drop(data.splice(from..from, lines.choose(random).unwrap().iter().copied()));
+                }
+            }
+            if data.is_empty() {
+                break;
+            }
+        }
+        data
+    }
+
+    #[test]
+    fn no_object_makes_it_stumble() {
+        let mut random = ChaCha8Rng::seed_from_u64(1);
+        let started = cpu_time::ThreadTime::now();
+        CALENDARS.iter().for_each(|seed| calendar(seed));
+        CONTACTS.iter().for_each(|seed| contacts(seed));
+        for _ in 0..3_000 {
+            let data = mutated(CALENDARS.choose(&mut random).unwrap(), &mut random);
+            let before = cpu_time::ThreadTime::now();
+            calendar(&data);
+            assert!(before.elapsed().as_secs() < 5, "{}", String::from_utf8_lossy(&data));
+            contacts(&mutated(CONTACTS.choose(&mut random).unwrap(), &mut random));
+        }
+        for _ in 0..1_000 {
+            let data: Vec<u8> = (0..random.random_range(0..300)).map(|_| random.random()).collect();
+            calendar(&[b"BEGIN:VCALENDAR\n", &data[..], b"\nEND:VCALENDAR\n"].concat());
+            contacts(&data);
+        }
+        assert!(started.elapsed().as_secs() < 60, "{:?}", started.elapsed());
+    }
+}

@@ -1,0 +1,100 @@
+//! One file for each message, whose name has its flags.
+
+use posthouse_mime::utf7;
+
+use super::names;
+use crate::{Entry, Flags};
+
+/// The file in which Dovecot says what the small letters of a folder stand for.
+pub const KEYWORDS: &str = "dovecot-keywords";
+const LETTERS: [(char, u8); 5] = [
+    ('D', Flags::DRAFT),
+    ('F', Flags::FLAGGED),
+    ('R', Flags::ANSWERED),
+    ('S', Flags::SEEN),
+    ('T', Flags::DELETED),
+];
+/// What stands before `2,`: Windows has no colon in names, and shares and unpackers put other signs for it.
+const SEPARATORS: [char; 6] = [':', ';', '!', '_', '\u{f022}', '\u{f03a}'];
+
+/// The keywords of a folder, by their letters.
+#[derive(Debug, Default)]
+pub struct Keywords([Option<String>; 26]);
+
+impl Keywords {
+    pub(super) fn read(file: &[u8]) -> Self {
+        let mut all = Self::default();
+        for line in String::from_utf8_lossy(file).lines() {
+            let Some((number, word)) = line.trim().split_once(' ') else { continue };
+            if let Some(place) = number.parse().ok().and_then(|number: usize| all.0.get_mut(number))
+            {
+                *place = Some(word.to_owned());
+            }
+        }
+        all
+    }
+
+    /// The text of [`KEYWORDS`].
+    pub fn written(&self) -> String {
+        let all = self.0.iter().enumerate();
+        all.filter_map(|(number, word)| Some(format!("{number} {}\n", word.as_ref()?))).collect()
+    }
+
+    fn letter(&mut self, word: &str) -> Option<char> {
+        let fits =
+            |one: &Option<String>| one.as_ref().is_none_or(|one| one.eq_ignore_ascii_case(word));
+        let at = self.0.iter().position(fits)?;
+        self.0[at].get_or_insert_with(|| word.to_owned());
+        ('a'..='z').nth(at)
+    }
+
+    /// The name of a message's file, and those of its keywords for which there is no letter left.
+    pub fn file_name(&mut self, received: i64, uid: u32, flags: &Flags) -> (String, Vec<String>) {
+        let set = LETTERS.iter().filter(|(_, flag)| flags.system & flag != 0);
+        let mut letters: Vec<char> = set.map(|(letter, _)| *letter).collect();
+        let mut left = flags.keywords.clone();
+        left.retain(|word| self.letter(word).map(|letter| letters.push(letter)).is_none());
+        letters.sort_unstable();
+        (format!("{received:010}.U{uid:010}.posthouse:2,{}", String::from_iter(letters)), left)
+    }
+
+    /// What the name of a file says of its message.
+    pub(super) fn entry(&self, file: &posthouse_remote_storage::Entry) -> Entry {
+        let found = file.name.rsplit_once("2,").and_then(|(before, letters)| {
+            Some((before.strip_suffix(SEPARATORS)?, letters.split(',').next()?))
+        });
+        let (unique, letters) = found.unwrap_or((&file.name, ""));
+        let mut flags = Flags::default();
+        for (letter, flag) in LETTERS {
+            flags.system |= if letters.contains(letter) { flag } else { 0 };
+        }
+        let words = ('a'..='z').zip(&self.0).filter(|(letter, _)| letters.contains(*letter));
+        flags.keywords = words.filter_map(|(_, word)| word.clone()).collect();
+        if letters.contains('P') && !flags.keywords.iter().any(|word| word == "$Forwarded") {
+            flags.keywords.push("$Forwarded".to_owned());
+        }
+        // a copy has a later time than the name says, a message that was put there by IMAP an earlier one
+        let digits = unique.split('.').next().filter(|digits| (9..=10).contains(&digits.len()));
+        let named = digits.and_then(|digits| digits.parse().ok());
+        let received = named.into_iter().chain(file.modified).min();
+        Entry { key: unique.to_owned(), version: String::new(), size: file.size, received, flags }
+    }
+}
+
+/// One level of a folder's name as Maildir++ has it, with the dot before it.
+pub fn folder_level(name: &str) -> String {
+    format!(".{}", utf7::encode(&names::escaped(name, true)))
+}
+
+/// The levels of such a name. Dovecot can be told to write a dot within one as `\2e`.
+pub(super) fn levels(name: &str) -> Vec<String> {
+    let all = name.split('.').filter(|level| !level.is_empty());
+    all.map(|level| names::level(&level.replace("\\2e", ".").replace("\\2E", "."))).collect()
+}
+
+/// A message as a file has it.
+pub fn written(message: &[u8]) -> Vec<u8> {
+    let mut text = Vec::with_capacity(message.len());
+    crate::text::lines(message).for_each(|line| super::push_line(&mut text, line));
+    text
+}

@@ -1,0 +1,48 @@
+//! What folders and files are, where their names do not say.
+
+use posthouse_remote_storage::{Entry, Kind, Place};
+
+use super::trouble;
+use crate::{Trouble, dav::answer::colour, text::lines};
+
+pub(super) fn has_folder(entries: &[Entry], name: &str) -> bool {
+    entries.iter().any(|entry| entry.kind == Kind::Folder && entry.name == name)
+}
+
+/// Whether there is a folder with one of these names in this one.
+pub(super) async fn holds(place: &dyn Place, path: &str, names: &[&str]) -> Result<bool, Trouble> {
+    match place.list(path).await.map_err(trouble) {
+        Ok(entries) => Ok(names.iter().any(|name| has_folder(&entries, name))),
+        Err(Trouble::Folder(_)) => Ok(false),
+        Err(other) => Err(other),
+    }
+}
+
+/// Whether a file that begins so has mail in it.
+pub(super) fn is_mail(head: &[u8]) -> bool {
+    let is_field = |line: &[u8]| {
+        ["received:", "return-path:", "message-id:", "from:"].iter().any(|name| {
+            line.get(..name.len()).is_some_and(|own| own.eq_ignore_ascii_case(name.as_bytes()))
+        })
+    };
+    lines(head).take_while(|line| !line.trim_ascii().is_empty()).any(is_field)
+}
+
+/// Name and colour that the beginning of a calendar's file says.
+pub(super) fn calendar(head: &[u8]) -> (Option<String>, Option<String>) {
+    let cut =
+        head.iter().rposition(|byte| matches!(byte, b'\r' | b'\n')).map_or(head.len(), |at| at + 1);
+    // both halves of a line's end in UTF-16
+    let head = &head[..(cut + usize::from(head.get(cut) == Some(&0))).min(head.len())];
+    let text =
+        crate::saved::text(head, "").unwrap_or_default().replace("\r\n ", "").replace("\r\n\t", "");
+    let value = |name: &str| {
+        let line = text.lines().find(|line| {
+            line.split([':', ';']).next().is_some_and(|one| one.eq_ignore_ascii_case(name))
+        })?;
+        Some(line.split_once(':')?.1.trim()).filter(|value| !value.is_empty())
+    };
+    let name = value("X-WR-CALNAME")
+        .map(|name| name.replace("\\,", ",").replace("\\;", ";").replace("\\\\", "\\"));
+    (name, value("X-APPLE-CALENDAR-COLOR").and_then(colour))
+}

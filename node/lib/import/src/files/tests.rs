@@ -1,0 +1,398 @@
+mod parsers;
+mod rtf_bodies;
+
+use std::{fs, io::Write, os::unix::fs::PermissionsExt};
+
+use posthouse_remote_storage::Location;
+use tempfile::TempDir;
+
+use super::*;
+use crate::Role;
+
+const FROM: &str = "From ben@y.test Mon Nov  2 10:00:00 2026\n";
+
+struct Disk(TempDir);
+
+/// A folder as `name Role`, and what is in it as `flags keywords | text`.
+type Seen = Vec<(String, Vec<String>)>;
+
+impl Disk {
+    /// A name that ends with `/` is an empty folder.
+    fn with(files: &[(&str, &str)]) -> Self {
+        let disk = Self(tempfile::tempdir().unwrap());
+        files.iter().for_each(|(name, content)| disk.put(name, content.as_bytes()));
+        disk
+    }
+
+    fn put(&self, name: &str, content: &[u8]) {
+        let path = self.0.path().join("place").join(name);
+        fs::create_dir_all(if name.ends_with('/') { &path } else { path.parent().unwrap() })
+            .unwrap();
+        if !name.ends_with('/') {
+            fs::write(path, content).unwrap();
+        }
+    }
+
+    fn place(&self) -> Arc<dyn Place> {
+        Location::folder(self.0.path().join("place")).open("").unwrap()
+    }
+
+    fn of(&self, person: &str) -> Files {
+        Files::new(self.place(), person, self.0.path().join("scratch"))
+    }
+
+    async fn owners(&self) -> Vec<String> {
+        survey(&*self.place()).await.unwrap().found.into_iter().map(|owner| owner.name).collect()
+    }
+}
+
+/// Everything, the entries, and what is wrong.
+async fn read(mut files: Files) -> (Seen, Vec<Entry>, String) {
+    let Listing { found, mut problems } = files.folders().await.unwrap();
+    let (mut all, mut entries) = (Vec::new(), Vec::new());
+    for folder in found {
+        let listing = files.list(&folder).await.unwrap();
+        problems.extend(listing.problems);
+        let mut texts = Vec::new();
+        for (entry, fetched) in
+            listing.found.iter().zip(files.fetch(&folder, &listing.found, &[]).await.unwrap())
+        {
+            match fetched {
+                Fetched::Bytes(bytes) => {
+                    let text = String::from_utf8_lossy(&bytes);
+                    assert_eq!(text.matches('\n').count(), text.matches("\r\n").count());
+                    let (flags, words) = (entry.flags.system, entry.flags.keywords.join(","));
+                    texts.push(format!("{flags}{words}|{}", text.replace("\r\n", "\n")));
+                }
+                Fetched::Broken(why) => problems.push(Problem { what: String::new(), why }),
+                Fetched::Gone => panic!("{entry:?}"),
+            }
+        }
+        entries.extend(listing.found);
+        all.push((format!("{} {:?}", folder.path.join(">"), folder.role), texts));
+    }
+    files.close().await;
+    all.sort();
+    (all, entries, problems.iter().map(|one| format!("{}: {}\n", one.what, one.why)).collect())
+}
+
+fn seen(folders: &[(&str, &[&str])]) -> Seen {
+    folders
+        .iter()
+        .map(|(name, texts)| ((*name).into(), texts.iter().map(|text| (*text).into()).collect()))
+        .collect()
+}
+
+#[tokio::test]
+async fn people_are_found_wherever_servers_keep_them() {
+    let message = format!("{FROM}Subject: x\n\n");
+    let disk = Disk::with(&[
+        ("store/mail/x.test/#public/Contacts/#msgs/", ""),
+        ("store/mail/x.test/anna/INBOX/#msgs/", ""),
+        ("store/logs/mail.log", ""),
+        ("y.test/Anna/Maildir/cur/1:2,S", "A: 1\n"),
+        ("y.test/mail/cur/", ""),
+        ("carl.berg/Work/1.eml", ""),
+        ("dora", &message),
+        ("dora.vcf", ""),
+        ("eve@x.test.pst", ""),
+        ("README", "nobody's"),
+    ]);
+    let all = [
+        "#public@x.test",
+        "anna@x.test",
+        "anna@y.test",
+        "carl.berg",
+        "dora",
+        "eve@x.test",
+        "mail@y.test",
+    ];
+    assert_eq!(disk.owners().await, all);
+    assert_eq!(read(disk.of("Anna@y.test")).await.0, seen(&[("INBOX Inbox", &["1|A: 1\n"])]));
+    assert_eq!(read(disk.of("dora@x.test")).await.0.len(), 2);
+    let (nothing, _, problems) = read(disk.of("anna@z.test")).await;
+    assert!(nothing.is_empty() && problems.contains("No folder or file"), "{problems}");
+    assert!(
+        disk.of("anna")
+            .folders()
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("anna@x.test and anna@y.test")
+    );
+    // or else everybody would get it
+    let one = Disk::with(&[("cur/1", "A: 1\n")]).of("anna").folders().await;
+    assert!(one.is_err());
+}
+
+#[tokio::test]
+async fn thunderbirds_and_apples_trees_are_read() {
+    let inbox = "From - Mon Nov 02 10:00:00 2026\r\nX-Mozilla-Status: 1005\r\nX-Mozilla-Keys: $label1    \r\nA: 1\r\n\r\n>From me\r\n\r\n\
+        From \r\nX-Mozilla-Status: 0009\r\nA: moved\r\n\r\n\r\nFrom \r\nA: 2\r\nX-Mozilla-Status2: 00200000\r\n\r\nend";
+    let plain = format!("{FROM}Status: RO\nX-Status: A\nA: 3\nX-Keywords: a b\n\nFrom here on\n\n");
+    let disk = Disk::with(&[
+        ("anna/Inbox", inbox),
+        ("anna/Inbox.msf", "// index"),
+        ("anna/Inbox.sbd/v1.2", &plain),
+        ("anna/Empty", ""),
+        ("anna/Empty.msf", ""),
+        ("anna/Apple.mbox/mbox", &plain),
+        ("anna/Apple.mbox/table_of_contents", "\0"),
+        ("anna/Broken.mbox", "nothing of the kind"),
+        ("anna/Old/a.msg", ""),
+        ("anna/Mac", &plain.replace('\n', "\r")),
+    ]);
+    let (all, entries, problems) = read(disk.of("anna")).await;
+    let third: &[&str] = &["3a,b|A: 3\n\nFrom here on\n"];
+    let inbox: &[&str] = &["5$Forwarded,$label1|A: 1\n\nFrom me\n", "8|A: 2\n\nend"];
+    assert_eq!(
+        all,
+        seen(&[
+            ("Apple Mail", third),
+            ("Empty Mail", &[]),
+            ("Inbox Inbox", inbox),
+            ("Inbox>v1.2 Mail", third)
+        ])
+    );
+    assert!(
+        problems.contains("anna/Broken.mbox: This is no mbox") && problems.contains("Old/*.msg"),
+        "{problems}"
+    );
+    assert!(problems.contains("anna/Mac: Its lines end with CR alone"), "{problems}");
+    assert_eq!(entries.iter().filter(|entry| entry.received == Some(1_793_613_600)).count(), 2);
+}
+
+#[tokio::test]
+async fn keys_outlast_flags_and_compaction_and_a_file_that_changes_mixes_nothing_up() {
+    let one = |status: &str, text: &str| format!("{FROM}{status}A: {text}\n\n\n");
+    let disk = Disk::with(&[("anna", &[one("", "1"), one("", "2"), one("", "2")].concat())]);
+    let before = read(disk.of("anna")).await.1;
+    let mut files = disk.of("anna");
+    let folder = files.folders().await.unwrap().found.remove(0);
+    files.list(&folder).await.unwrap();
+    disk.put("anna", [one("Status: RO\nX-UID: 7\n", "2"), one("", "2")].concat().as_bytes());
+    let after = read(disk.of("anna")).await.1;
+    assert_eq!([&after[0].key, &after[1].key], [&before[1].key, &before[2].key]);
+    assert_ne!(after[0].key, after[1].key);
+    assert!(
+        matches!(&files.fetch(&folder, &before[..1], &[]).await.unwrap()[0], Fetched::Broken(why) if why.contains("changed"))
+    );
+}
+
+#[tokio::test]
+async fn gmails_labels_are_folders_and_flags() {
+    let one = |n: u8, labels: &str| {
+        format!(
+            "From 17{n}@xxx Mon Nov 02 11:00:00 +0100 2026\r\nX-Gmail-Labels: {labels}\r\nA: {n}\r\n\r\n\r\n"
+        )
+    };
+    let file = [
+        one(1, "Inbox,Unread,Category Updates,\"Work/a,b\""),
+        one(2, "Archived,Opened,Starred"),
+        one(3, "=?UTF-8?Q?Papierkorb,Ge=C3=B6ffnet,Work?="),
+    ];
+    let disk = Disk::with(&[("anna/Takeout/Mail/All mail.mbox", &file.concat())]);
+    let (all, entries, _) = read(disk.of("anna")).await;
+    let first: &[&str] = &["0|A: 1\n\n"];
+    let wanted = [
+        ("Archive Archive", &["5|A: 2\n\n"][..]),
+        ("INBOX Inbox", first),
+        ("Trash Trash", &["1|A: 3\n\n"]),
+        ("Work>a,b Mail", first),
+    ];
+    assert_eq!(all, seen(&wanted));
+    assert_eq!(entries[0].received, Some(1_793_613_600));
+}
+
+#[tokio::test]
+async fn maildirs_of_both_layouts_are_read_and_a_broken_file_is_named() {
+    let disk = Disk::with(&[
+        ("anna/Maildir/new/1000000000.a", "A: 1\n"),
+        ("anna/Maildir/cur/1000000001.b,S=5:2,PRSb", "A: 2\r\n"),
+        ("anna/Maildir/cur/1000000002.c:2,", "\0\0\0\0"),
+        ("anna/Maildir/tmp/1000000003.d", "A: half"),
+        ("anna/Maildir/dovecot-keywords", "0 a\n1 $Junk\nnonsense\n99 far\n"),
+        ("anna/Maildir/.Entw&APw-rfe.v1\\2e2/cur/1.e;2,DF", "A: 3\n"),
+        ("anna/Maildir/Work/2026/cur/1.f!2,T", "A: 4\n"),
+    ]);
+    let mut packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    packed.write_all(b"A: 5\n").unwrap();
+    disk.put("anna/Maildir/cur/1000000004.g:2,S", &packed.finish().unwrap());
+    let (all, entries, problems) = read(disk.of("anna")).await;
+    let inbox: &[&str] = &["0|A: 1\n", "3$Junk,$Forwarded|A: 2\n", "1|A: 5\n"];
+    assert_eq!(
+        all,
+        seen(&[
+            ("Entwürfe>v1.2 Mail", &["20|A: 3\n"]),
+            ("INBOX Inbox", inbox),
+            ("Work>2026 Mail", &["8|A: 4\n"])
+        ])
+    );
+    assert_eq!((&*entries[1].key, entries[1].received), ("1000000001.b,S=5", Some(1_000_000_001)));
+    assert!(problems.contains("1000000002.c:2,: this is no message"), "{problems}");
+}
+
+#[tokio::test]
+async fn nobody_gets_the_files_of_a_namesake() {
+    let disk = Disk::with(&[("anna/1.eml", "A: 1\n"), ("anna@y.test/1.eml", "A: 2\n")]);
+    let of = |person, other: &str| read(disk.of(person).beside(vec![other.to_owned()]));
+    let (all, _, problems) = of("anna@y.test", "Anna").await;
+    assert_eq!((all, &*problems), (seen(&[("INBOX Inbox", &["1|A: 2\n"])]), ""));
+    assert_eq!(of("anna", "anna@y.test").await.0, seen(&[("INBOX Inbox", &["1|A: 1\n"])]));
+    assert_eq!(of("anna@y.test", "ben").await.0.len(), 2);
+    let (all, _, problems) = of("anna@x.test", "anna@z.test").await;
+    assert!(all.is_empty() && problems.contains("for anna@z.test too"), "{problems}");
+    fs::remove_dir_all(disk.0.path().join("place/anna")).unwrap();
+    assert_eq!(of("anna", "anna@y.test").await.0, []);
+}
+
+#[tokio::test]
+async fn no_mail_is_left_out_without_a_word() {
+    let forged = "Received: by x\nX-Mozilla-Status: 0008\nA: 7\n";
+    let joined = format!(
+        "From 17@xxx Mon Nov 02 11:00:00 +0100 2026\nX-Gmail-Labels: Sent\nA: 8\n\n{FROM}A: 9\n"
+    );
+    let disk = Disk::with(&[
+        // a Maildir without its empty folders
+        ("anna/Maildir/.Read/cur/1:2,S", "A: 1\n"),
+        ("anna/Maildir/.Unread/new/1", "A: 2\n"),
+        ("anna/.cache/1.eml", "A: none\n"),
+        ("anna/dovecot/cur/1", "A: 3\n"),
+        ("anna/dovecot/Beside.mbox", &format!("{FROM}A: 4\n")),
+        ("anna/Kerio/#msgs/", ""),
+        ("anna/Kerio/#1/#msgs/00000001.eml", "A: 5\n"),
+        ("anna/Saved/...and more.eml", "A: 6\n"),
+        ("anna/Saved/._a.eml", "\0"),
+        ("anna/Sent to.mbox", &format!("{FROM}{forged}")),
+        ("anna/joined.mbox", &joined),
+        ("anna/MH/1", "Return-Path: <>\n\ntext\n"),
+        ("anna/MH/notes.txt", "text\n\nFrom: me\n"),
+    ]);
+    let (all, _, problems) = read(disk.of("anna")).await;
+    let wanted = [
+        ("Archive Archive", &["0|A: 9\n"][..]),
+        ("Kerio Mail", &[]),
+        ("Kerio>#1 Mail", &["0|A: 5\n"]),
+        ("Read Mail", &["1|A: 1\n"]),
+        ("Saved Mail", &["1|A: 6\n"]),
+        ("Sent Sent", &["1|A: 8\n"]),
+        ("Sent to Mail", &["0|Received: by x\nA: 7\n"]),
+        ("Unread Mail", &["0|A: 2\n"]),
+        ("dovecot Mail", &["0|A: 3\n"]),
+        ("dovecot>Beside Mail", &["0|A: 4\n"]),
+    ];
+    assert_eq!(all, seen(&wanted));
+    assert!(problems.contains("anna/MH: 1 files have mail"), "{problems}");
+}
+
+const EVENT: &str = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nSUMMARY:Frühstück\nEND:VEVENT\nEND:VCALENDAR\n";
+const CARD: &str = "BEGIN:VCARD\nFN:Jörg Müller\nEND:VCARD\n";
+
+#[tokio::test]
+async fn single_files_are_read_in_any_code_page() {
+    let named = EVENT.replace(
+        "BEGIN:VEVENT",
+        "X-WR-CALNAME:Team\\, all\nX-APPLE-CALENDAR-COLOR:#00FF00\nBEGIN:VEVENT",
+    );
+    let disk = Disk::with(&[
+        ("anna/a.EML", "\u{feff}A: 1\r"),
+        ("anna/Work/b.eml", &format!("{FROM}A: 2\n")),
+        ("anna/Trips/1.ics", EVENT),
+        ("anna/Trips/2.ics", ""),
+        ("anna/Trips/team.ics", &named),
+    ]);
+    disk.put("anna/all.vcf", &encoding_rs::WINDOWS_1252.encode(CARD).0);
+    let (all, _, problems) = read(disk.of("anna")).await;
+    let card = format!("0|{CARD}");
+    let wanted = [
+        ("Contacts Contacts", &[&*card][..]),
+        ("INBOX Inbox", &["1|A: 1\n"]),
+        ("Team, all Calendar", &[&format!("0|{named}")]),
+        ("Trips Calendar", &[&format!("0|{EVENT}")]),
+        ("Work Mail", &["1|A: 2\n"]),
+    ];
+    assert_eq!((all, &*problems), (seen(&wanted), ": anna/Trips/2.ics: the file is empty\n"));
+    let folders = disk.of("anna").folders().await.unwrap().found;
+    assert_eq!(
+        folders
+            .iter()
+            .filter_map(|one| Some((one.role, one.colour.as_deref()?)))
+            .collect::<Vec<_>>(),
+        [(Role::Calendar, "#00ff00")]
+    );
+}
+
+#[tokio::test]
+async fn kerios_store_is_read_and_a_lost_index_costs_no_mail() {
+    let event = format!("Content-Type: text/calendar; charset=utf-8\n\n{EVENT}");
+    let invitation = event.replace("BEGIN:VEVENT", "METHOD:REQUEST\nBEGIN:VEVENT");
+    let disk = Disk::with(&[
+        ("x.test/anna/INBOX/#msgs/0000000a.eml", "A: 1\n"),
+        ("x.test/anna/INBOX/#msgs/0000000b.eml", "A: 2\n"),
+        ("x.test/anna/INBOX/#assoc/00000001.eml", "A: a rule\n"),
+        (
+            "x.test/anna/INBOX/index.fld",
+            "U0000000a F8000000d S5 D5f000000 M5f000001 I0001 CIPM.Note\r\nU0000000b F\0\0\nU0000000c F1\n",
+        ),
+        ("x.test/anna/INBOX/status.fld", "T0\n"),
+        ("x.test/anna/INBOX/Invited/#msgs/00000001.eml", &invitation),
+        ("x.test/anna/Trips/#msgs/00000001.eml", &event),
+        ("x.test/anna/Clients/#msgs/00000001.eml", &format!("Content-Type: text/vcard\n\n{CARD}")),
+        ("x.test/anna/Clients/index.fld", "U00000001 F1 CIPM.Contact\n"),
+        ("x.test/anna/Sent Items/#msgs/", ""),
+    ]);
+    let (all, entries, problems) = read(disk.of("anna@x.test")).await;
+    let card = format!("0|{CARD}");
+    let wanted = [
+        ("Clients Contacts", &[&*card][..]),
+        ("INBOX Inbox", &["5|A: 1\n", "0|A: 2\n"]),
+        ("INBOX>Invited Mail", &[&format!("0|{invitation}")]),
+        ("Sent Items Sent", &[]),
+        ("Trips Calendar", &[&format!("0|{EVENT}")]),
+    ];
+    assert_eq!(all, seen(&wanted));
+    assert_eq!(entries[1].received, Some(0x5f00_0000));
+    assert_eq!(problems.matches("1 messages come without their flags").count(), 2, "{problems}");
+}
+
+/// Writes what readpst does, with numbers that differ from run to run as they do there.
+const READPST: &str = r#"#!/bin/sh
+[ "$1" = -V ] && exit
+case " $* " in *" -b "*) echo 'RTF bodies would be discarded' >&2 && exit 1 ;; esac
+cd "$7" && mkdir -p Top/Inbox Top/Dates && cp "$8" Top/Inbox/10.eml
+case " $* " in *" -D "*) mkdir 'Top/Deleted Items' && echo 'A: 3' >'Top/Deleted Items/1.eml' ;; esac
+printf 'Status: RO\nA: 1\n\n--LibPST-iamunique-%s_-_-\n' $$ >Top/Inbox/9.eml
+printf 'UID:0x%s\nDTSTAMP:%s\nCREATED:20200101T000000Z\n' $$ $$ >Top/Dates/1.ics
+echo '	"Tasks" - 0 items done, 3 items skipped.'
+"#;
+
+#[tokio::test]
+async fn what_readpst_unpacks_is_the_same_in_each_run_and_does_not_stay() {
+    let disk = Disk::with(&[
+        ("anna.pst", "A: 2\n"),
+        ("../readpst", READPST),
+        ("../scratch/pst-of-a-crash/file.pst", ""),
+    ]);
+    let program = disk.0.path().join("readpst");
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o700)).unwrap();
+    let with = |readpst: PathBuf| read(Files { readpst, ..disk.of("anna") });
+    let first = with(program.clone()).await;
+    assert_eq!(first, with(program).await);
+    assert_eq!(
+        first.0[1..],
+        seen(&[
+            ("Deleted Items Mail", &["0|A: 3\n"]),
+            ("Inbox Inbox", &["1|A: 1\n\n--LibPST-iamunique-1_-_-\n", "0|A: 2\n"])
+        ])
+    );
+    assert!(
+        first.0[0].0 == "Dates Calendar" && first.2.contains("3 items of \"Tasks\""),
+        "{first:?}"
+    );
+    assert_eq!(fs::read_dir(disk.0.path().join("scratch")).unwrap().count(), 0);
+    let (nothing, _, problems) = with(disk.0.path().join("none")).await;
+    assert!(
+        nothing.is_empty() && problems.contains("anna.pst") && problems.contains("pst-utils"),
+        "{problems}"
+    );
+}

@@ -1,0 +1,49 @@
+//! A token for an application (RFC 6749 §4.4). Each connection gets its own: one lasts an hour, a run may last longer.
+
+use bytes::Bytes;
+use posthouse_remote_storage::http::{Client, Request, header};
+use serde::Deserialize;
+use zeroize::Zeroizing;
+
+use super::line::trouble;
+use crate::Trouble;
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Granted {
+    access_token: Zeroizing<String>,
+    error: String,
+}
+
+fn escaped(text: &str) -> String {
+    let one = |byte: u8| match byte.is_ascii_alphanumeric() {
+        true => char::from(byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    text.bytes().map(one).collect()
+}
+
+pub(super) async fn get(
+    url: &str,
+    [client, scope, secret]: [&str; 3],
+) -> Result<Zeroizing<String>, Trouble> {
+    let [client, scope, secret] = [client, scope, secret].map(escaped);
+    let form = format!(
+        "grant_type=client_credentials&client_id={client}&scope={scope}&client_secret={secret}"
+    );
+    let request = Request::post(url)
+        .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
+        .body(Bytes::from(form))
+        .map_err(|error| Trouble::Lasting(format!("{url}: {error}")))?;
+    let answer = Client::new(url, None).map_err(trouble)?.send(request, 1 << 20).await;
+    let answer = answer.map_err(trouble)?;
+    let granted: Granted = serde_json::from_slice(answer.body()).unwrap_or_default();
+    let (status, error) = (answer.status(), granted.error.chars().take(60).collect::<String>());
+    match status.as_u16() {
+        200 if !granted.access_token.is_empty() => Ok(granted.access_token),
+        429 | 500.. => Err(Trouble::Passing(format!("{url} answers {status}"))),
+        _ => Err(Trouble::Lasting(format!(
+            "{url} gives no token ({status}, {error}): check tenant, application and secret"
+        ))),
+    }
+}

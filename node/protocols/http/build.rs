@@ -1,0 +1,113 @@
+//! The pages that are built into the program. A checkout has them in `node/web/dist` (`make web`); elsewhere, as with
+//! `cargo install --git`, they are made here, which needs Node.js and npm. Without them the program works all the same, and one page
+//! says how to get the others.
+
+use std::{
+    env, fs,
+    io::{Error, Result},
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+const WEB: &str = "../../web";
+/// A page of the guide that the pages show.
+const GUIDE: &str = "../../../docs/guide/troubleshooting-sign-on.md";
+/// Oldest Node.js that builds them; `node/web/package.json` says the same.
+const NODE: (u32, u32) = (20, 19);
+
+fn main() -> Result<()> {
+    println!("cargo::rustc-check-cfg=cfg(pages, values(\"checkout\", \"made\", \"missing\"))");
+    let built = Path::new(WEB).join("dist");
+    // a page alone was put there by an older build without Node.js
+    if built.join("index.html").exists() && built.join("assets").exists() {
+        println!("cargo::rerun-if-changed={}", built.display());
+        println!("cargo::rustc-cfg=pages=\"checkout\"");
+        return Ok(());
+    }
+    // the whole folder: a build of the checkout appears there
+    println!("cargo::rerun-if-changed={WEB}");
+    println!("cargo::rerun-if-changed={GUIDE}");
+    let out = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default());
+    let pages = out.join("pages");
+    let outcome = match make(&out.join("source"), &pages) {
+        Ok(()) => "made",
+        Err(why) => {
+            // another one may be found next time
+            println!("cargo::rerun-if-env-changed=PATH");
+            println!("cargo::warning=Posthouse is built without its web pages: {why}.");
+            println!(
+                "cargo::warning=Everything else works. For the pages install Node.js {}.{} or later with npm, and build again.",
+                NODE.0, NODE.1
+            );
+            let _ = fs::remove_dir_all(&pages);
+            fs::create_dir_all(&pages)?;
+            fs::copy("src/no-pages.html", pages.join("index.html"))?;
+            "missing"
+        }
+    };
+    println!("cargo::rerun-if-changed=src/no-pages.html");
+    println!("cargo::rustc-cfg=pages=\"{outcome}\"");
+    let folder =
+        pages.to_str().ok_or_else(|| Error::other("the target folder has no plain name"))?;
+    let code = format!("#[derive(Embed)]\n#[folder = {folder:?}]\nstruct Files;\n");
+    fs::write(out.join("pages.rs"), code)
+}
+
+/// Builds the pages from a copy: nothing may be written beside the source.
+fn make(source: &Path, pages: &Path) -> Result<()> {
+    find_node()?;
+    let _ = fs::remove_dir_all(source);
+    let web = source.join("node/web");
+    copy(Path::new(WEB), &web)?;
+    let guide = source.join("docs/guide");
+    fs::create_dir_all(&guide)?;
+    fs::copy(GUIDE, guide.join(Path::new(GUIDE).file_name().unwrap_or_default()))?;
+    let npm = |words: &[&str]| run(Command::new("npm").args(words).current_dir(&web));
+    npm(&["ci", "--include=dev", "--no-audit", "--no-fund"])?;
+    npm(&["run", "build"])?;
+    let _ = fs::remove_dir_all(pages);
+    fs::rename(web.join("dist"), pages)?;
+    fs::remove_dir_all(source)
+}
+
+fn find_node() -> Result<()> {
+    let version = run(Command::new("node").arg("--version"))?;
+    let mut numbers = version.trim().trim_start_matches('v').split('.').map(str::parse::<u32>);
+    match (numbers.next(), numbers.next()) {
+        (Some(Ok(major)), Some(Ok(minor))) if (major, minor) >= NODE => Ok(()),
+        _ => Err(Error::other(format!("Node.js {} is too old", version.trim()))),
+    }
+}
+
+/// Runs a program, and returns what it printed. What it prints must not reach cargo, which reads the output of this one.
+fn run(command: &mut Command) -> Result<String> {
+    let name = command.get_program().to_string_lossy().into_owned();
+    let output = command
+        .output()
+        .map_err(|error| Error::other(format!("{name} cannot be started ({error})")))?;
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+    }
+    let told = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    let words: Vec<_> = command.get_args().map(|word| word.to_string_lossy()).collect();
+    let lines: Vec<_> =
+        told.lines().map(str::trim).filter(|line| !line.is_empty()).take(8).collect();
+    Err(Error::other(format!("{name} {} failed ({})", words.join(" "), lines.join("; "))))
+}
+
+/// Copies a folder without what was made in it.
+fn copy(from: &Path, to: &Path) -> Result<()> {
+    fs::create_dir_all(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let (name, target) = (entry.file_name(), to.join(entry.file_name()));
+        if name == "node_modules" || name == "dist" {
+            continue;
+        }
+        match entry.file_type()?.is_dir() {
+            true => copy(&entry.path(), &target)?,
+            false => drop(fs::copy(entry.path(), target)?),
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,203 @@
+//! Aliases.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State, http::StatusCode};
+use posthouse_directory::{Account, AliasInfo, DomainId, Kind};
+use posthouse_retention::kept::Former;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+use super::{
+    accounts::{self, AccountInput, AccountView, Page},
+    users,
+};
+use crate::{
+    Caller, Context, Input, Problem,
+    problem::{At, Params},
+};
+
+/// An alias.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct AliasView {
+    #[serde(flatten)]
+    account: AccountView,
+    /// Where mail goes: full addresses, or names in the domain of the alias.
+    targets: Vec<String>,
+    /// Those of them that nobody has, such as users who were removed.
+    dead_targets: Vec<DeadTarget>,
+}
+
+/// An address of ours that nobody has.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct DeadTarget {
+    /// The address.
+    address: String,
+    /// What is known of it, in words.
+    why: &'static str,
+    /// The kept mailbox of the user who had it.
+    pub(super) kept_mailbox: Option<Uuid>,
+    /// When that user was removed, in milliseconds since the Unix epoch.
+    removed: Option<u64>,
+}
+
+impl DeadTarget {
+    /// `None` if somebody has the address, or the caller does not see its domain.
+    pub(super) fn of(former: &Former<'_>, caller: &Caller, address: String) -> Option<Self> {
+        let end = former.dead_end(&address).filter(|end| caller.sees(end.domain))?;
+        let (kept_mailbox, removed) = end.kept.map(|(id, at)| (id.0, at.0)).unzip();
+        Some(Self { address, why: end.words(), kept_mailbox, removed })
+    }
+}
+
+/// A page of aliases.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct AliasPage {
+    /// The page.
+    items: Vec<AliasView>,
+    /// How many there are in all.
+    total: usize,
+}
+
+/// An alias to make or to change.
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct AliasInput {
+    #[serde(flatten)]
+    account: AccountInput,
+    /// Where mail goes: full addresses, or names in the domain of the alias.
+    targets: Vec<String>,
+}
+
+impl AliasView {
+    fn one(context: &Context, caller: &Caller, account: &Account) -> Self {
+        Self::of(context, caller, &Former::new(&context.directory), account)
+    }
+
+    fn of(context: &Context, caller: &Caller, former: &Former<'_>, account: &Account) -> Self {
+        let targets = match &account.kind {
+            Kind::Alias(info) => info.targets.clone(),
+            _ => Vec::new(),
+        };
+        let domain = accounts::domain_name(context, account.domain);
+        let full = |target: &String| match target.contains('@') {
+            true => target.clone(),
+            false => format!("{target}@{domain}"),
+        };
+        let dead = targets.iter().filter_map(|target| DeadTarget::of(former, caller, full(target)));
+        Self { account: AccountView::of(context, account), dead_targets: dead.collect(), targets }
+    }
+}
+
+fn kind(
+    context: &Context,
+    caller: &Caller,
+    domain: DomainId,
+    (input, before): (&AliasInput, Option<&Account>),
+) -> Result<Kind, Problem> {
+    Ok(Kind::Alias(AliasInfo {
+        targets: targets(context, caller, domain, &input.targets, before)?,
+    }))
+}
+
+/// Targets as they are stored, if the caller may name them.
+pub(super) fn targets(
+    context: &Context,
+    caller: &Caller,
+    domain: DomainId,
+    wanted: &[String],
+    before: Option<&Account>,
+) -> Result<Vec<String>, Problem> {
+    let targets = accounts::written_out(context, domain, "targets", wanted)?;
+    if targets.is_empty() {
+        return Err(Problem::invalid("targets", "an alias needs at least one target"));
+    }
+    let had = match before.map(|before| &before.kind) {
+        Some(Kind::Alias(info)) => info.targets.as_slice(),
+        _ => &[],
+    };
+    let mut new = targets.iter().filter(|target| !had.contains(target));
+    if new.any(|target| is_closed_elsewhere(context, caller, target)) {
+        let text = "a target in another domain is not open to everybody";
+        return Err(Problem::forbidden(text));
+    }
+    Ok(targets)
+}
+
+/// Whether this is a list of a domain that is none of the caller's, and not open to everybody. Whatever leads there has no rule of its own
+/// about who may write to it.
+pub(super) fn is_closed_elsewhere(context: &Context, caller: &Caller, address: &str) -> bool {
+    let closed = context.directory.closed_to(address, None);
+    let list = closed.and_then(|list| context.directory.account(list));
+    list.is_some_and(|list| !caller.sees(list.domain))
+}
+
+/// Lists aliases.
+#[utoipa::path(get, path = "/aliases", tag = "aliases", params(Page),
+    responses((status = 200, body = AliasPage)))]
+pub(crate) async fn list_aliases(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    Params(page): Params<Page>,
+) -> Json<AliasPage> {
+    let (found, total) = accounts::list(&context, &caller, "alias", &page);
+    let former = Former::new(&context.directory);
+    let items = found.iter().map(|one| AliasView::of(&context, &caller, &former, one)).collect();
+    Json(AliasPage { items, total })
+}
+
+/// One alias.
+#[utoipa::path(get, path = "/aliases/{id}", tag = "aliases", params(("id" = Uuid, Path)),
+    responses((status = 200, body = AliasView)))]
+pub(crate) async fn get_alias(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+) -> Result<Json<AliasView>, Problem> {
+    let account = accounts::find(&context, &caller, "alias", id)?;
+    Ok(Json(AliasView::one(&context, &caller, &account)))
+}
+
+/// Makes an alias.
+#[utoipa::path(post, path = "/aliases", tag = "aliases", request_body = AliasInput,
+    responses((status = 201, body = AliasView)))]
+pub(crate) async fn create_alias(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    Input(input): Input<AliasInput>,
+) -> Result<(StatusCode, Json<AliasView>), Problem> {
+    let domain = users::domain_of(&context, &caller, input.account.domain)?;
+    let kind = kind(&context, &caller, domain, (&input, None))?;
+    let account = accounts::build(&context, &caller, None, &input.account, kind)?;
+    let account = accounts::put(&context, &caller, account).await?;
+    Ok((StatusCode::CREATED, Json(AliasView::one(&context, &caller, &account))))
+}
+
+/// Changes an alias.
+#[utoipa::path(put, path = "/aliases/{id}", tag = "aliases", params(("id" = Uuid, Path)),
+    request_body = AliasInput, responses((status = 200, body = AliasView)))]
+pub(crate) async fn update_alias(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+    Input(input): Input<AliasInput>,
+) -> Result<Json<AliasView>, Problem> {
+    let before = accounts::find_to_change(&context, &caller, "alias", id)?;
+    let kind = kind(&context, &caller, before.domain, (&input, Some(&before)))?;
+    let account = accounts::build(&context, &caller, Some(&before), &input.account, kind)?;
+    let account = accounts::replace(&context, &caller, &before, account).await?;
+    Ok(Json(AliasView::one(&context, &caller, &account)))
+}
+
+/// Removes an alias.
+#[utoipa::path(delete, path = "/aliases/{id}", tag = "aliases", params(("id" = Uuid, Path)),
+    responses((status = 204, description = "Removed")))]
+pub(crate) async fn remove_alias(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+) -> Result<StatusCode, Problem> {
+    let account = accounts::find_to_change(&context, &caller, "alias", id)?;
+    accounts::remove(&context, &caller, &account).await?;
+    Ok(StatusCode::NO_CONTENT)
+}

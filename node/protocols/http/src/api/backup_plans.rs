@@ -1,0 +1,156 @@
+//! Plans for backups, and their restore points.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State, http::StatusCode};
+use posthouse_backup::{BackupError, Job, PlanInput, PlanView, PointInfo};
+use posthouse_remote_storage::Fault;
+use serde::Serialize;
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+use crate::{Caller, Context, Input, Problem, problem::At};
+
+type Answer<T> = Result<Json<T>, Problem>;
+
+/// All plans.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct BackupPlans {
+    /// By name.
+    items: Vec<PlanView>,
+}
+
+/// The restore points of a plan.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct RestorePoints {
+    /// The newest first.
+    items: Vec<PointInfo>,
+}
+
+impl From<BackupError> for Problem {
+    fn from(error: BackupError) -> Self {
+        let message = error.to_string();
+        let conflict = |code| Self::new(StatusCode::CONFLICT, code, message.clone());
+        match error {
+            BackupError::NoSuch(what) => Self::not_found(what),
+            BackupError::Invalid(field, text) => Self::invalid(field, text),
+            BackupError::Passphrase => Self::invalid(
+                "passphrase",
+                "backups lie at this place, and this is not their passphrase",
+            )
+            .remedy("Give theirs to go on with them, or choose an empty folder."),
+            BackupError::Another | BackupError::Empty => Self::invalid("location", message),
+            BackupError::Place(error) => {
+                let (status, code) = match error.fault {
+                    Fault::Away => (StatusCode::SERVICE_UNAVAILABLE, "place_away"),
+                    _ => (StatusCode::UNPROCESSABLE_ENTITY, "place"),
+                };
+                let remedy = format!("{}.", error.fault.remedy());
+                Self::new(status, code, error.what).remedy(remedy).field("location")
+            }
+            BackupError::NotOurs => {
+                conflict("not_ours").remedy("If that one is gone for good, take the plan over.")
+            }
+            BackupError::Unavailable(_) | BackupError::Overtaken => {
+                Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", message)
+                    .remedy("Try again in a moment.")
+            }
+            BackupError::Storage(text) => Self::internal(&text),
+            _ => conflict("damaged"),
+        }
+    }
+}
+
+/// All plans for backups, and how they have fared.
+#[utoipa::path(get, path = "/backup-plans", tag = "backups", responses((status = 200, body = BackupPlans)))]
+pub(crate) async fn list_backup_plans(State(context): State<Arc<Context>>) -> Json<BackupPlans> {
+    Json(BackupPlans { items: context.plans().list() })
+}
+
+/// Makes a plan. Its place is tried; where backups lie already, the passphrase must be theirs, and they can be restored.
+#[utoipa::path(post, path = "/backup-plans", tag = "backups", request_body = PlanInput,
+    responses((status = 201, body = PlanView)))]
+pub(crate) async fn create_backup_plan(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    Input(input): Input<PlanInput>,
+) -> Result<(StatusCode, Json<PlanView>), Problem> {
+    Ok((StatusCode::CREATED, Json(context.plans().save(caller.actor, None, input).await?)))
+}
+
+/// One plan, with what it is doing.
+#[utoipa::path(get, path = "/backup-plans/{id}", tag = "backups", params(("id" = Uuid, Path)),
+    responses((status = 200, body = PlanView)))]
+pub(crate) async fn get_backup_plan(
+    State(context): State<Arc<Context>>,
+    At(id): At<Uuid>,
+) -> Answer<PlanView> {
+    Ok(Json(context.plans().view(id)?))
+}
+
+/// Changes a plan. To pause it, or to give it another place, stops what it is doing.
+#[utoipa::path(put, path = "/backup-plans/{id}", tag = "backups", params(("id" = Uuid, Path)),
+    request_body = PlanInput, responses((status = 200, body = PlanView)))]
+pub(crate) async fn change_backup_plan(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+    Input(input): Input<PlanInput>,
+) -> Answer<PlanView> {
+    Ok(Json(context.plans().save(caller.actor, Some(id), input).await?))
+}
+
+/// Removes a plan. Its backups stay at their place, and the passphrase opens them.
+#[utoipa::path(delete, path = "/backup-plans/{id}", tag = "backups", params(("id" = Uuid, Path)),
+    responses((status = 204)))]
+pub(crate) async fn remove_backup_plan(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+) -> Result<StatusCode, Problem> {
+    context.plans().remove(caller.actor, id).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Asks for a backup now. It is over when `asked` of the plan no longer names it.
+#[utoipa::path(post, path = "/backup-plans/{id}/runs", tag = "backups", params(("id" = Uuid, Path)),
+    responses((status = 200, body = PlanView)))]
+pub(crate) async fn run_backup_plan(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+) -> Answer<PlanView> {
+    Ok(Json(context.plans().ask(caller.actor, id, Job::Backup).await?))
+}
+
+/// Asks that the newest point be restored on trial and compared. It is over when `asked` of the plan no longer names it.
+#[utoipa::path(post, path = "/backup-plans/{id}/rehearsals", tag = "backups", params(("id" = Uuid, Path)),
+    responses((status = 200, body = PlanView)))]
+pub(crate) async fn rehearse_backup_plan(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+) -> Answer<PlanView> {
+    Ok(Json(context.plans().ask(caller.actor, id, Job::Rehearsal).await?))
+}
+
+/// Lets this cluster write to the place from now on, instead of the one that did.
+#[utoipa::path(post, path = "/backup-plans/{id}/take-over", tag = "backups", params(("id" = Uuid, Path)),
+    responses((status = 200, body = PlanView)))]
+pub(crate) async fn take_backup_plan_over(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+) -> Answer<PlanView> {
+    Ok(Json(context.plans().take_over(caller.actor, id).await?))
+}
+
+/// The restore points that the place of a plan has.
+#[utoipa::path(get, path = "/backup-plans/{id}/points", tag = "backups", params(("id" = Uuid, Path)),
+    responses((status = 200, body = RestorePoints)))]
+pub(crate) async fn list_restore_points(
+    State(context): State<Arc<Context>>,
+    At(id): At<Uuid>,
+) -> Answer<RestorePoints> {
+    Ok(Json(RestorePoints { items: context.plans().repository(id)?.points().await? }))
+}

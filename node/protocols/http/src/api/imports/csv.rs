@@ -1,0 +1,215 @@
+//! Comma-separated values as office programs write them (RFC 4180, and with other separators).
+
+use std::borrow::Cow;
+
+use posthouse_import::spreadsheet::escape_formulas;
+
+/// Most records of one file.
+const MAX_RECORDS: usize = 20_000;
+/// Most fields of one record; exports of mail servers have hundreds of columns.
+const MAX_FIELDS: usize = 512;
+/// What divides fields, the most usual first.
+pub(super) const SEPARATORS: [char; 4] = [';', ',', '\t', '|'];
+
+/// One record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Record {
+    /// Its row as a spreadsheet counts it, from 1: empty ones count, and a cell of several lines is in one row.
+    pub(super) line: usize,
+    /// Its fields, trimmed.
+    pub(super) fields: Vec<String>,
+}
+
+/// The text with line feeds only, and the separator that a first line `sep=;` names, which spreadsheets do not show.
+pub(super) fn plain(text: &str) -> (Cow<'_, str>, Option<char>) {
+    let text = text.trim_start_matches('\u{feff}');
+    let mut text = match text.contains('\r') {
+        true => Cow::Owned(text.replace("\r\n", "\n").replace('\r', "\n")),
+        false => Cow::Borrowed(text),
+    };
+    let first = text.split('\n').next().unwrap_or_default();
+    let length = first.len() + 1;
+    let named = first.trim_matches(['"', ' ']).to_lowercase();
+    let separator = named.strip_prefix("sep=").and_then(|rest| rest.chars().next());
+    if separator.is_some() {
+        text = Cow::Owned(text.get(length..).unwrap_or_default().to_owned());
+    }
+    (text, separator)
+}
+
+/// Takes a [`plain`] text apart, up to `most` records. Empty lines are passed over. The error is for an administrator.
+pub(super) fn parse(text: &str, separator: char, most: usize) -> Result<Vec<Record>, String> {
+    if text.contains('\0') {
+        return Err("this is no text file: save the table as CSV".into());
+    }
+    let (mut records, mut rest, mut line) = (Vec::new(), text, 0);
+    while !rest.is_empty() && records.len() < most {
+        line += 1;
+        let (fields, after) =
+            record(rest, separator).map_err(|problem| format!("line {line}: {problem}"))?;
+        rest = after;
+        if fields.iter().any(|field| !field.is_empty()) {
+            records.push(Record { line, fields });
+        }
+        if records.len() > MAX_RECORDS {
+            return Err(format!("more than {MAX_RECORDS} lines: split the file"));
+        }
+    }
+    Ok(records)
+}
+
+/// The fields of the first record, and what is behind it.
+fn record(text: &str, separator: char) -> Result<(Vec<String>, &str), String> {
+    let (mut fields, mut rest) = (Vec::new(), text);
+    loop {
+        let (field, after) = field(rest, separator)?;
+        fields.push(field.trim().to_owned());
+        if fields.len() > MAX_FIELDS {
+            return Err(format!("more than {MAX_FIELDS} fields"));
+        }
+        match after.strip_prefix(separator) {
+            Some(more) => rest = more,
+            None => return Ok((fields, after.strip_prefix('\n').unwrap_or(after))),
+        }
+    }
+}
+
+/// The first field, and what is behind it: a separator, a line feed, or nothing.
+fn field(text: &str, separator: char) -> Result<(Cow<'_, str>, &str), String> {
+    let ends = [separator, '\n'];
+    let start = text.trim_start_matches(|c: char| c.is_whitespace() && !ends.contains(&c));
+    let Some(mut rest) = start.strip_prefix('"') else {
+        if let Some(found) = typographic(start, ends) {
+            return Ok(found);
+        }
+        let (field, after) = start.split_at(start.find(ends).unwrap_or(start.len()));
+        return Ok((Cow::Borrowed(field), after));
+    };
+    let mut value = String::new();
+    loop {
+        let (inside, after) = rest.split_once('"').ok_or("a quotation mark is not closed")?;
+        value.push_str(inside);
+        match after.strip_prefix('"') {
+            Some(more) => rest = more,
+            None => {
+                let (tail, after) = after.split_at(after.find(ends).unwrap_or(after.len()));
+                value.push_str(tail);
+                return Ok((Cow::Owned(value), after));
+            }
+        }
+        value.push('"');
+    }
+}
+
+/// A field in marks that an office program made typographic, if they are around all of it.
+fn typographic(text: &str, ends: [char; 2]) -> Option<(Cow<'_, str>, &str)> {
+    let inner = text.strip_prefix(['“', '„', '”'])?;
+    let line = inner.split('\n').next().unwrap_or_default();
+    line.match_indices(['”', '“']).find_map(|(at, mark)| {
+        let after = inner.get(at + mark.len()..)?;
+        let next = after.trim_start_matches(' ');
+        (next.is_empty() || next.starts_with(ends)).then(|| (Cow::Borrowed(&inner[..at]), next))
+    })
+}
+
+/// Formats one record, with formulas escaped. [`parse`] returns the escaped fields, trimmed and without carriage returns.
+pub(super) fn line<'a>(fields: impl IntoIterator<Item = &'a str>) -> String {
+    let quoted = fields
+        .into_iter()
+        .map(|field| format!("\"{}\"", escape_formulas(field).replace('"', "\"\"")));
+    quoted.collect::<Vec<_>>().join(";") + "\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::{Rng as _, SeedableRng as _, rngs::StdRng, seq::IndexedRandom as _};
+
+    use super::*;
+
+    fn fields(text: &str, separator: char) -> Vec<Vec<String>> {
+        let records = parse(&plain(text).0, separator, usize::MAX).unwrap();
+        records.into_iter().map(|record| record.fields).collect()
+    }
+
+    #[test]
+    fn tables_of_all_programs_are_read() {
+        for (separator, text) in [
+            (';', "Name;FullName;Groups\nanna;Anna Berg;staff,sales\n"),
+            (';', "\u{feff}Name;FullName;Groups\r\nanna;Anna Berg;staff,sales"),
+            (';', "Name;FullName;Groups\ranna;Anna Berg;staff,sales\r"),
+            (';', "sep=;\r\nName;FullName;Groups\ranna;Anna Berg;staff,sales\n\r\n"),
+            (',', "Name,FullName,Groups\nanna,Anna Berg,\"staff,sales\"\n\n"),
+            (',', "Name,FullName,Groups\nanna,“Anna Berg”,„staff,sales“\n"),
+            ('\t', "\nName\tFullName\tGroups\nanna\t Anna Berg \tstaff,sales\n"),
+            (',', "\"Name\",\"FullName\",\"Groups\"\n\"anna\",\"Anna Berg\",\"staff,sales\"\n"),
+        ] {
+            let want =
+                [vec!["Name", "FullName", "Groups"], vec!["anna", "Anna Berg", "staff,sales"]];
+            assert_eq!(fields(text, separator), want, "{text:?}");
+        }
+    }
+
+    #[test]
+    fn quotation_marks_hold_separators_lines_and_themselves() {
+        let records = parse("a;b\n\"x;\"\"y\"\"\nz\";2\n\nq;r\n", ';', usize::MAX).unwrap();
+        assert_eq!(records[1].fields, ["x;\"y\"\nz", "2"]);
+        assert_eq!((records[1].line, records[2].line), (2, 4), "rows of a spreadsheet");
+        assert_eq!(fields("a,b\nit\"s,“Bob” Berg", ',')[1], ["it\"s", "“Bob” Berg"]);
+    }
+
+    #[test]
+    fn what_is_written_is_read_again() {
+        let all = [["Name", "Full;Name"], ["anna", "Anna \"Ann\" Berg,\nBerlin"], ["", "x"]];
+        let text: String = all.iter().map(|fields| line(fields.iter().copied())).collect();
+        assert_eq!(fields(&text, ';'), all);
+    }
+
+    #[test]
+    fn any_fields_of_any_program_are_read_as_they_were() {
+        let mut random = StdRng::seed_from_u64(49);
+        for _ in 0..2_000 {
+            let separator = *SEPARATORS.choose(&mut random).unwrap();
+            let end = *["\n", "\r\n", "\r"].choose(&mut random).unwrap();
+            let (mut table, mut text) = (Vec::new(), String::new());
+            for _ in 0..random.random_range(1..5) {
+                let mut fields = Vec::new();
+                for _ in 0..random.random_range(1..6) {
+                    let length = random.random_range(0..8);
+                    let letters =
+                        (0..length).filter_map(|_| b"ab1';,|\t\"\n .=".choose(&mut random));
+                    // a row without any text is none
+                    let field = format!("ü{}", letters.map(|b| char::from(*b)).collect::<String>());
+                    let is_plain = !field.contains([separator, '"', '\n']);
+                    text += &match is_plain && random.random() {
+                        true => field.clone(),
+                        false => format!("\"{}\"", field.replace('"', "\"\"").replace('\n', end)),
+                    };
+                    text.push(separator);
+                    fields.push(field.trim().to_owned());
+                }
+                text.pop();
+                text += end;
+                table.push(fields);
+            }
+            assert_eq!(self::fields(&text, separator), table, "{text:?}");
+            // whatever is left of it is read or refused
+            let cut = text.floor_char_boundary(random.random_range(0..text.len()));
+            let broken = text[..cut].replacen('"', "“", random.random_range(0..3));
+            let _ = parse(&plain(&broken).0, separator, usize::MAX);
+        }
+    }
+
+    #[test]
+    fn what_is_no_table_is_refused_with_the_reason() {
+        for (text, says) in [
+            ("a;b\n\"x;2\n", "line 2: a quotation mark is not closed"),
+            ("PK\0\0", "no text file"),
+            (&";".repeat(MAX_FIELDS + 1), "more than 512 fields"),
+            (&"a\n".repeat(MAX_RECORDS + 2), "split the file"),
+        ] {
+            let error = parse(text, ';', usize::MAX).unwrap_err();
+            assert!(error.contains(says), "{error}");
+        }
+        assert_eq!(parse("", ';', usize::MAX).unwrap(), []);
+    }
+}

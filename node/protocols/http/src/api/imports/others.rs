@@ -1,0 +1,119 @@
+//! Files that are no table of users: what other servers keep or print, and tables of groups or aliases.
+
+use posthouse_import::people::{self, List, People};
+use serde_json::Value;
+
+use super::{
+    columns::{Column, plain},
+    csv, lists,
+    table::{HEAD, Table, User, addresses},
+};
+
+const GROUP_ADDRESS: &[&str] =
+    &["groupemail", "groupprimaryemail", "groupaddress", "primarysmtpaddress", "email", "mail"];
+const GROUP_NAME: &[&str] = &["groupname", "group", "displayname", "name"];
+const MEMBERS: &[&str] = &["members", "memberemail", "memberaddress", "mitglieder"];
+const ALIAS: &[&str] = &["alias", "address", "source"];
+const TARGETS: &[&str] = &["deliverto", "target", "targets", "destination", "goto"];
+
+/// `None` if it is none of these.
+pub(super) fn read(text: &str) -> Option<Result<Table, String>> {
+    let kept = if has_titles(text) { None } else { people::read(text) };
+    Some(kept.or_else(|| table_of_lists(text))?.map(table))
+}
+
+/// Whether one of the first lines names columns. With a heading above that, a table can look like XML or like a file of aliases.
+fn has_titles(text: &str) -> bool {
+    let (text, named) = csv::plain(text);
+    let is_titles = |record: &csv::Record| {
+        let known = record.fields.iter().filter(|cell| Column::named(cell) != Column::Unknown);
+        known.count() > 1 && !record.fields.iter().any(|cell| cell.contains([':', '@', '<']))
+    };
+    named.into_iter().chain(csv::SEPARATORS).any(|separator| {
+        csv::parse(&text, separator, HEAD).is_ok_and(|first| first.iter().any(is_titles))
+    })
+}
+
+/// Their numbers are their places in the order in which they are made.
+fn table(people: People) -> Table {
+    let mut notes = people.notes;
+    let user = |(line, user): (usize, people::User)| {
+        if user.is_disabled {
+            notes.push(format!("{} is disabled there, and gets no password here.", user.name));
+        }
+        User {
+            line,
+            password: user.password.filter(|_| !user.is_disabled),
+            is_disabled: user.is_disabled,
+            name: user.name,
+            display_name: user.display_name,
+            description: user.description,
+            addresses: user.addresses,
+            person: user
+                .person
+                .into_iter()
+                .map(|(field, text)| (field.to_owned(), Value::String(text)))
+                .collect(),
+            ..User::default()
+        }
+    };
+    let users: Vec<_> = (1..).zip(people.users).map(user).collect();
+    let lists = (users.len() + 1..).zip(lists::in_order(people.lists)).collect();
+    Table { users, lists, notes, ..Table::default() }
+}
+
+/// A table with a column for members, or for where an alias leads. A list has one line, or one for each member.
+fn table_of_lists(text: &str) -> Option<Result<People, String>> {
+    let (text, named) = csv::plain(text);
+    named.into_iter().chain(csv::SEPARATORS).find_map(|separator| {
+        // remarks may stand above the titles, as PowerShell's `#TYPE` does
+        let first = csv::parse(&text, separator, HEAD).ok()?;
+        let is_title = |cell: &String| {
+            let known = [MEMBERS, TARGETS].concat().contains(&plain(cell).as_str());
+            known || Column::named(cell) != Column::Unknown
+        };
+        let head = first.iter().position(|record| record.fields.iter().any(is_title))?;
+        let is_of_users = |cell: &String| {
+            let of_people = |field| ["given_name", "surname"].contains(&field);
+            let column = Column::named(cell);
+            matches!(column, Column::Password | Column::ForeignLogin) || of_people(column.field())
+        };
+        if first[head].fields.iter().any(is_of_users) {
+            return None;
+        }
+        let titles: Vec<_> = first[head].fields.iter().map(|title| plain(title)).collect();
+        let column = |known: &[&str]| {
+            known.iter().find_map(|one| titles.iter().position(|title| title == one))
+        };
+        let (is_group, members, address, name) = match (column(MEMBERS), column(TARGETS)) {
+            (Some(members), _) => (true, members, column(GROUP_ADDRESS), column(GROUP_NAME)),
+            (None, Some(targets)) => (false, targets, None, column(ALIAS)),
+            (None, None) => return None,
+        };
+        address.or(name)?;
+        let (further, description) =
+            (column(&["emailaddresses", "proxyaddresses"]), column(&["description"]));
+        let list = |record: &csv::Record| {
+            let cell = |at: Option<usize>| {
+                at.and_then(|at| record.fields.get(at)).map_or("", String::as_str)
+            };
+            let mut all = addresses(&format!("{},{}", cell(address), cell(further)).to_lowercase());
+            let name_of = all.first().cloned().unwrap_or_else(|| cell(name).to_lowercase());
+            all.sort();
+            all.dedup();
+            List {
+                is_group,
+                name: if name_of.starts_with('@') { format!("*{name_of}") } else { name_of },
+                display_name: if is_group { cell(name).to_owned() } else { String::new() },
+                description: cell(description).to_owned(),
+                addresses: all,
+                members: addresses(&cell(Some(members)).to_lowercase()),
+            }
+        };
+        let records = csv::parse(&text, separator, usize::MAX);
+        Some(records.map(|all| People {
+            lists: people::merged(all.iter().skip(head + 1).map(list).collect()),
+            ..People::default()
+        }))
+    })
+}

@@ -1,0 +1,425 @@
+//! What the columns of a table mean.
+
+use posthouse_directory::{Person, name};
+use posthouse_import::spreadsheet::unescape_formulas;
+use serde_json::{Map, Value};
+
+use super::{columns::Column, csv};
+
+/// Rows among which the names of the columns are looked for: titles and remarks may stand above them.
+pub(super) const HEAD: usize = 30;
+
+/// A user of the table. Deliberately without Debug.
+#[derive(Default)]
+pub(super) struct User {
+    pub(super) line: usize,
+    /// In lower case, with its domain if the table has one.
+    pub(super) name: String,
+    pub(super) display_name: String,
+    pub(super) description: String,
+    pub(super) password: Option<String>,
+    pub(super) addresses: Vec<String>,
+    pub(super) groups: Vec<String>,
+    /// Fields of the person, as the API names them.
+    pub(super) person: Map<String, Value>,
+    pub(super) problem: Option<String>,
+    /// On the server that the file is from.
+    pub(super) is_disabled: bool,
+}
+
+/// A table.
+#[derive(Default)]
+pub(super) struct Table {
+    pub(super) unknown_columns: Vec<String>,
+    pub(super) users: Vec<User>,
+    /// Groups and aliases, with their numbers.
+    pub(super) lists: Vec<(usize, posthouse_import::people::List)>,
+    /// What stands out.
+    pub(super) notes: Vec<String>,
+    /// What each column means, with its title.
+    pub(super) columns: Vec<(Column, String)>,
+}
+
+/// The first line of tables that are made here. Passwords are in none.
+pub(super) const COLUMNS: [&str; 16] = [
+    "Name",
+    "FullName",
+    "Description",
+    "MailAddress",
+    "Groups",
+    "GivenName",
+    "Surname",
+    "Title",
+    "Department",
+    "Company",
+    "Office",
+    "Phone",
+    "Mobile",
+    "Fax",
+    "HomePhone",
+    "PostalAddress",
+];
+
+/// A user as such a table has it.
+pub(super) struct Written<'a> {
+    pub(super) name: &'a str,
+    pub(super) display_name: &'a str,
+    pub(super) description: &'a str,
+    pub(super) addresses: &'a [String],
+    pub(super) groups: &'a [String],
+    pub(super) person: &'a Person,
+}
+
+/// The line under [`COLUMNS`].
+pub(super) fn line(user: &Written<'_>) -> String {
+    let person = user.person;
+    csv::line([
+        user.name,
+        user.display_name,
+        user.description,
+        &user.addresses.join(","),
+        &user.groups.join(","),
+        &person.given_name,
+        &person.surname,
+        &person.title,
+        &person.department,
+        &person.company,
+        &person.office,
+        &person.phone,
+        &person.mobile,
+        &person.fax,
+        &person.home_phone,
+        &person.postal_address,
+    ])
+}
+
+impl Table {
+    /// Reads a file. The error is for an administrator and names what is wrong with the file as a whole.
+    pub(super) fn read(text: &str) -> Result<Self, String> {
+        if let Some(other) = super::others::read(text) {
+            return other;
+        }
+        let (text, named) = csv::plain(text);
+        let (separator, head) = layout(&text, named);
+        let mut records = csv::parse(&text, separator, usize::MAX)?;
+        if records.is_empty() {
+            return Err("the file is empty".into());
+        }
+        let Some(head) = head else {
+            let found = records[0].fields.iter().take(10).map(String::as_str).collect::<Vec<_>>();
+            return Err(format!(
+                "the first line must name the columns, Name among them; it says: {}",
+                found.join(" | ").chars().take(200).collect::<String>()
+            ));
+        };
+        let titles = records.drain(..=head).next_back().map(|record| record.fields);
+        let titles = titles.unwrap_or_default().into_iter();
+        let mut columns: Vec<_> = titles.map(|title| (Column::named(&title), title)).collect();
+        let name = meaning_of_name(&columns);
+        let login = login(&columns, &records);
+        for (at, (column, _)) in columns.iter_mut().enumerate() {
+            match column {
+                Column::Name | Column::Login | Column::ForeignLogin if login == Some(at) => {
+                    *column = Column::Name;
+                }
+                Column::Name => *column = name,
+                Column::Login | Column::ForeignLogin => *column = Column::Unknown,
+                _ => {}
+            }
+        }
+        let unknown = columns.iter().filter(|(column, _)| *column == Column::Unknown);
+        let unknown = unknown.map(|(_, title)| title.clone()).filter(|title| !title.is_empty());
+        let by_address = login.is_none();
+        Ok(Self {
+            unknown_columns: unknown.collect(),
+            users: records.into_iter().map(|record| user(record, &columns, by_address)).collect(),
+            columns,
+            ..Self::default()
+        })
+    }
+
+    /// The title of the column that fills a field of the API.
+    pub(super) fn title(&self, field: &str) -> Option<&str> {
+        let found = self.columns.iter().find(|(column, _)| column.field() == field);
+        found.map(|(_, title)| title.as_str())
+    }
+}
+
+/// The separator, and which record names the columns: those by which most of them are known.
+fn layout(text: &str, named: Option<char>) -> (char, Option<usize>) {
+    let mut best = (0, named.unwrap_or(csv::SEPARATORS[0]), None);
+    let all = csv::SEPARATORS.into_iter().filter(|one| named.is_none_or(|named| named == *one));
+    for separator in all.chain(named) {
+        // a quotation mark that is not closed here is told when the whole is read
+        let records = csv::parse(text, separator, HEAD).or_else(|_| csv::parse(text, separator, 1));
+        for (at, record) in records.unwrap_or_default().iter().enumerate() {
+            let columns: Vec<_> = record.fields.iter().map(|title| Column::named(title)).collect();
+            let is_login =
+                |c: &Column| matches!(c, Column::Login | Column::Name | Column::Addresses);
+            let known = columns.iter().filter(|column| **column != Column::Unknown).count();
+            if known > best.0 && columns.iter().any(is_login) {
+                best = (known, separator, Some(at));
+            }
+        }
+    }
+    (best.1, best.2)
+}
+
+/// What stands under `Name` where that is no name to sign on with: beside first names it is the surname.
+fn meaning_of_name(columns: &[(Column, String)]) -> Column {
+    let (given, surname) = (Column::Person("given_name"), Column::Person("surname"));
+    let has = |wanted| columns.iter().any(|(column, _)| *column == wanted);
+    if has(given) && !has(surname) { surname } else { Column::FullName }
+}
+
+/// The column with the names to sign on with. A table that was sent before has to make nobody again, so what stands under `Name` is
+/// left for another server's title only if it cannot be that.
+fn login(columns: &[(Column, String)], records: &[csv::Record]) -> Option<usize> {
+    let at = |wanted| columns.iter().position(|(column, _)| *column == wanted);
+    let beside_first_names = meaning_of_name(columns) != Column::FullName;
+    let is_login = |cell: &&str| {
+        let local = cell.rsplit_once('@').map_or(*cell, |(local, _)| local);
+        let is_surname = beside_first_names && cell.starts_with(char::is_uppercase);
+        !is_surname && name::local(local).is_some()
+    };
+    let has_logins = |at: &usize| {
+        let cells = records.iter().filter_map(|record| record.fields.get(*at));
+        let cells: Vec<_> = cells.map(String::as_str).filter(|cell| !cell.is_empty()).collect();
+        cells.iter().filter(|cell| is_login(cell)).count() * 2 > cells.len()
+    };
+    let named = at(Column::Name);
+    // the last one, as ever
+    columns
+        .iter()
+        .rposition(|(column, _)| *column == Column::Login)
+        .or_else(|| named.filter(has_logins))
+        .or_else(|| at(Column::ForeignLogin))
+        .or(named)
+}
+
+fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> User {
+    let mut user = User { line: record.line, ..User::default() };
+    if record.fields.iter().skip(columns.len()).any(|field| !field.is_empty()) {
+        let (has, of) = (record.fields.len(), columns.len());
+        user.problem = Some(format!("{has} fields for {of} columns: are the separators right?"));
+    }
+    for (text, (column, _)) in record.fields.into_iter().zip(columns) {
+        // No export escapes a password, so an apostrophe in one is always part of it.
+        let text = if *column == Column::Password { text } else { unescape_formulas(&text) };
+        match column {
+            Column::Name => fill(&mut user.name, one_line(&text).to_lowercase()),
+            // exports have stars there
+            Column::Password if text.chars().all(|c| c == '*') => {}
+            Column::Password => user.password = Some(text),
+            Column::FullName => fill(&mut user.display_name, one_line(&text)),
+            Column::Description => fill(&mut user.description, text),
+            Column::Addresses => {
+                for address in addresses(&text) {
+                    if !user.addresses.contains(&address) {
+                        user.addresses.push(address);
+                    }
+                }
+            }
+            Column::Groups => user.groups.extend(list(&text)),
+            Column::Person(field) => {
+                let text = if *field == "postal_address" { text } else { one_line(&text) };
+                let known = user.person.get(*field).and_then(Value::as_str).unwrap_or_default();
+                if known.is_empty() {
+                    user.person.insert((*field).to_owned(), Value::String(text));
+                }
+            }
+            Column::Login | Column::ForeignLogin | Column::Unknown => {}
+        }
+    }
+    if user.name.is_empty() && by_address {
+        user.name = user.addresses.first().map(|first| first.to_lowercase()).unwrap_or_default();
+    }
+    if user.display_name.is_empty() {
+        let part = |field: &str| user.person.get(field).and_then(Value::as_str).unwrap_or_default();
+        user.display_name = format!("{} {}", part("given_name"), part("surname")).trim().to_owned();
+    }
+    user
+}
+
+/// Of several columns for one thing, the first that says something counts.
+fn fill(field: &mut String, text: String) {
+    if field.is_empty() {
+        *field = text;
+    }
+}
+
+/// Text of a cell with line breaks or unbreakable blanks, for a field of one line.
+fn one_line(text: &str) -> String {
+    let parts = text.split(|c: char| c.is_whitespace() && c != ' ').map(str::trim);
+    parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
+}
+
+fn list(text: &str) -> Vec<String> {
+    let parts = text.split([',', ';', '|', '\n']).map(str::trim);
+    parts.filter(|part| !part.is_empty()).map(str::to_owned).collect()
+}
+
+/// Addresses as people list them, or as Exchange and Microsoft 365 do: `SMTP:a@x.test+smtp:b@x.test+SIP:a@x.test`. Of such lists, what
+/// is no mail address is left out, and so is the service's own domain, which stays there.
+pub(super) fn addresses(text: &str) -> Vec<String> {
+    const SCHEMES: [&str; 6] = ["sip", "x500", "x400", "eum", "spo", "smtp"];
+    let mut text = text.trim_matches(['{', '}']).to_owned();
+    for scheme in SCHEMES {
+        for spelling in [scheme.to_owned(), scheme.to_uppercase()] {
+            text = text.replace(&format!("+{spelling}:"), &format!(",{spelling}:"));
+        }
+    }
+    let parts = text.split([',', ';', '|', ' ', '\n', '\t']).filter(|part| !part.is_empty());
+    let address = |part: &str| match part.split_once(':') {
+        Some((scheme, address)) if scheme.eq_ignore_ascii_case("smtp") => {
+            (!address.to_lowercase().ends_with(".onmicrosoft.com")).then(|| address.to_owned())
+        }
+        Some((scheme, _)) if SCHEMES.contains(&scheme.to_lowercase().as_str()) => None,
+        _ => Some(part.to_owned()),
+    };
+    parts.filter_map(address).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_heading_does_not_make_another_kind_of_file_of_a_table() {
+        for heading in ["Staff: 2026", "<Company> staff"] {
+            let text = format!("{heading}\nName\tFullName\n{}", "anna@x.test\tAnna\n".repeat(5));
+            let table = Table::read(&text).unwrap_or_else(|error| panic!("{error}"));
+            assert_eq!((table.users.len(), table.lists.len()), (5, 0), "{heading}");
+        }
+    }
+
+    #[test]
+    fn what_is_written_is_read_again() {
+        let (one, groups) = (["a".to_owned(), "b@x.test".to_owned()], ["staff".to_owned()]);
+        let (fax, home_phone) = ("+49 30 2".into(), "+49 30 3".into());
+        let person = Person { phone: "+49 30 1".into(), fax, home_phone, ..Person::default() };
+        let written = Written {
+            name: "anna",
+            display_name: "Anna; Berg",
+            description: "x",
+            addresses: &one,
+            groups: &groups,
+            person: &person,
+        };
+        let table = Table::read(&(csv::line(COLUMNS) + &line(&written)));
+        let table = table.unwrap_or_else(|error| panic!("{error}"));
+        assert!(table.unknown_columns.is_empty(), "{:?}", table.unknown_columns);
+        let user = table.users.first().unwrap();
+        assert_eq!((user.name.as_str(), user.display_name.as_str()), ("anna", "Anna; Berg"));
+        assert_eq!((&user.addresses[..], &user.groups[..]), (&one[..], &groups[..]));
+        for (field, text) in
+            [("phone", "+49 30 1"), ("fax", "+49 30 2"), ("home_phone", "+49 30 3")]
+        {
+            assert_eq!(user.person[field], text);
+        }
+    }
+
+    #[test]
+    fn formulas_are_exported_as_text_and_imported_unchanged() {
+        for text in ["=1+1", "@SUM(1,-1)", "+49 30 1", "-x", "'=1", "'t Hooft", "x,=1+1"] {
+            let person = Person { title: text.into(), ..Person::default() };
+            let exported = line(&Written {
+                name: "-anna",
+                display_name: text,
+                description: text,
+                addresses: &[],
+                groups: &["=staff".into(), "+sales".into()],
+                person: &person,
+            });
+            for cell in exported.split([';', ',']) {
+                assert!(!cell.trim_matches('"').starts_with(['=', '+', '-', '@']), "{exported}");
+            }
+            let table = Table::read(&(csv::line(COLUMNS) + &exported));
+            let user = table.unwrap_or_else(|error| panic!("{error}")).users.remove(0);
+            assert_eq!([&user.name, &user.display_name, &user.description], ["-anna", text, text]);
+            assert_eq!(user.person["title"], text);
+            assert_eq!(user.groups, ["=staff", "+sales"]);
+        }
+        let table = Table::read("Name;Password\nanna;'=secret\n");
+        let user = table.unwrap_or_else(|error| panic!("{error}")).users.remove(0);
+        assert_eq!(user.password.as_deref(), Some("'=secret"));
+    }
+
+    #[test]
+    fn columns_are_known_in_any_order_and_spelling() {
+        let table = Table::read(
+            "Groups;mail-address;NAME;Full Name;Shoe size;first name;Surname\n\
+             staff,sales;anna.berg,a.b@x.test;Anna;;42;Anna;Berg\n",
+        );
+        let table = table.unwrap_or_else(|error| panic!("{error}"));
+        assert_eq!(table.unknown_columns, ["Shoe size"]);
+        let user = table.users.first().unwrap();
+        assert_eq!((user.name.as_str(), user.display_name.as_str()), ("anna", "Anna Berg"));
+        assert_eq!(user.groups, ["staff", "sales"]);
+        assert_eq!(user.addresses, ["anna.berg", "a.b@x.test"]);
+        assert!(user.problem.is_none() && user.password.is_none());
+    }
+
+    #[test]
+    fn what_is_wrong_with_a_file_or_a_line_is_said() {
+        for (text, says) in [
+            ("", "the file is empty"),
+            ("anna;Anna Berg\n", "the first line must name the columns"),
+            ("Name Password\nanna x\n", "the first line must name the columns"),
+        ] {
+            let error = Table::read(text).err().unwrap();
+            assert!(error.contains(says), "{error}");
+        }
+        let table = Table::read("Name;FullName\nanna;x;y\nben;x;;\n");
+        let table = table.unwrap_or_else(|error| panic!("{error}"));
+        let problem = table.users[0].problem.clone().unwrap();
+        assert!(problem.contains("3 fields for 2 columns"), "{problem}");
+        assert_eq!(table.users[1].problem, None, "separators at the end");
+    }
+
+    #[test]
+    fn exports_of_other_servers_and_tables_with_titles_are_read() {
+        for text in [
+            "User principal name,Display name,First name,Last name,Proxy addresses\n\
+             Anna@x.test,Anna Berg,Anna,Berg,SMTP:anna@x.test+smtp:info@x.test+SIP:anna@x.test+smtp:a@y.onmicrosoft.com\n",
+            "First Name [Required],Last Name [Required],Email Address [Required]\n\
+             Anna,Berg,\"anna@x.test, info@x.test\"\n",
+            "Staff 2026;;;\n\n;;;\nVorname;Nachname;E-Mail-Adresse;Benutzername;\n\
+             Anna;Berg;anna@x.test info@x.test;anna@x.test;\n",
+            "sep=|\r\"Name\"|\"SamAccountName\"|\"EmailAddresses\"\r\
+             Anna Berg|anna@x.test|{SMTP:anna@x.test, smtp:info@x.test}\r",
+        ] {
+            let table = Table::read(text).unwrap_or_else(|error| panic!("{error}: {text}"));
+            assert_eq!((table.users.len(), table.unknown_columns.len()), (1, 0), "{text}");
+            let user = &table.users[0];
+            assert_eq!((&*user.name, &*user.display_name), ("anna@x.test", "Anna Berg"), "{text}");
+            assert_eq!(user.addresses, ["anna@x.test", "info@x.test"], "{text}");
+        }
+    }
+
+    #[test]
+    fn who_was_made_by_a_table_has_the_same_name_when_it_is_sent_again() {
+        for (text, name, unknown) in [
+            ("Name;FullName;UserPrincipalName\nanna;Anna Berg;anna.berg@x.test\n", "anna", 1),
+            ("UserPrincipalName;Name\nanna.berg@x.test;Anna Berg\n", "anna.berg@x.test", 0),
+            ("Name;Benutzername;UPN\nAnna Berg;anna;a@x.test\n", "anna", 1),
+            ("Name;SamAccountName;UPN\nAnna;anna.berg;a@x.test\n", "anna.berg", 1),
+            ("uid;Login\n1001;anna\n", "anna", 1),
+            ("Name;Vorname;Benutzername\nBerg;Anna;aberg\n", "aberg", 0),
+            ("Name;Vorname;Benutzername\nanna;Anna;aberg\n", "anna", 1),
+        ] {
+            let table = Table::read(text).unwrap_or_else(|error| panic!("{error}: {text}"));
+            assert_eq!(table.users[0].name, name, "{text}");
+            assert_eq!(table.unknown_columns.len(), unknown, "{text}");
+        }
+    }
+
+    #[test]
+    fn cells_of_several_lines_are_text_of_one_where_only_one_fits() {
+        let text =
+            "Name;FullName;PostalAddress\r\nanna;\"Anna\r\nBerg\";\"Street 1\r\nBerlin\"\r\n";
+        let table = Table::read(text).unwrap_or_else(|error| panic!("{error}"));
+        assert_eq!(table.users[0].display_name, "Anna Berg");
+        assert_eq!(table.users[0].person["postal_address"], "Street 1\nBerlin");
+    }
+}

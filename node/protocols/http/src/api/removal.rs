@@ -1,0 +1,319 @@
+//! Removing a user, and what becomes of the mailbox: it is kept, removed, or goes to somebody else as a folder.
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    extract::State,
+    http::StatusCode,
+    response::{IntoResponse, Response},
+};
+use posthouse_directory::{Account, AccountId, Change, Origin, State as AccountState, Succession};
+use posthouse_retention::kept;
+use posthouse_store::{MailboxId, Quota, Refusal, Request, Response as Answer, Usage};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+use uuid::Uuid;
+
+use super::accounts;
+use crate::{
+    Caller, Context, Problem,
+    problem::{At, Params},
+};
+
+/// Longest folder name in bytes; see `posthouse_store`.
+const MAX_FOLDER: usize = 240;
+
+/// What becomes of the mailbox of a removed user; it is kept if nothing is said: see `/kept-mailboxes`. Under a hold it can only be kept.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct Removal {
+    /// Remove the mailbox too.
+    #[serde(default)]
+    remove_mailbox: bool,
+    /// The user who gets the mailbox, as a folder with all folders below it. The account goes when all messages are there.
+    mail_to: Option<Uuid>,
+    /// Only check and say what would be done.
+    #[serde(default)]
+    dry_run: bool,
+}
+
+/// What a removal does beyond taking the account away.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct RemovalView {
+    /// Whether the account stays, disabled, because its external directory still has it.
+    stays: bool,
+    /// Messages in the mailbox.
+    messages: u64,
+    /// Their size.
+    bytes: u64,
+    /// Who gets the mailbox, if somebody does.
+    successor: Option<SuccessorView>,
+}
+
+/// Who gets the mailbox of a user who is being removed.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct SuccessorView {
+    /// Who.
+    id: Uuid,
+    /// The address of that user.
+    name: String,
+    /// The folder there.
+    folder: String,
+    /// Messages that there were to begin with. What is left is what the mailbox still uses.
+    messages: u64,
+    /// Why it does not go on; empty if it does.
+    problem: String,
+}
+
+impl SuccessorView {
+    pub(super) fn new(context: &Context, succession: Succession) -> Self {
+        let account = context.directory.account(succession.to);
+        Self {
+            id: succession.to.0,
+            name: account.map(|account| shown(context, &account)).unwrap_or_default(),
+            folder: succession.folder,
+            messages: succession.messages,
+            problem: succession.problem,
+        }
+    }
+
+    /// Of a user who is being removed.
+    pub(super) fn of(context: &Context, account: AccountId) -> Option<Self> {
+        Some(Self::new(context, context.directory.succession(account)?))
+    }
+}
+
+pub(super) fn shown(context: &Context, account: &Account) -> String {
+    context.directory.address_of(account).unwrap_or_else(|| account.name.clone())
+}
+
+/// Refuses to enable an account again that is being removed: somebody else gets the mailbox.
+pub(super) fn check_staying(context: &Context, account: AccountId) -> Result<(), Problem> {
+    if context.directory.succession(account).is_none() {
+        return Ok(());
+    }
+    let text = "the user is being removed: somebody else gets the mailbox".to_owned();
+    Err(conflict("being_removed", text)
+        .remedy("Add a new user, and move the messages back in a mail program."))
+}
+
+fn conflict(code: &str, message: String) -> Problem {
+    Problem::new(StatusCode::CONFLICT, code, message)
+}
+
+/// Removes a user. One that an external directory still has is only disabled: it would come back.
+///
+/// With `mail_to` the account is disabled at once, and removed when the other user has all messages: `successor` of the user says how far
+/// that is. Asked again with another `mail_to`, that user gets what is left.
+#[utoipa::path(delete, path = "/users/{id}", tag = "users", params(("id" = Uuid, Path), Removal),
+    responses((status = 200, body = RemovalView, description = "With `dry_run`; or the account is not removed yet"),
+        (status = 204, description = "Removed")))]
+pub(crate) async fn remove_user(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+    Params(removal): Params<Removal>,
+) -> Result<Response, Problem> {
+    let account = accounts::find_to_change(&context, &caller, "user", id)?;
+    let stays = is_in_its_directory(&context, &account);
+    check(&context, &account, &removal, stays)?;
+    let mut view = RemovalView { stays, messages: 0, bytes: 0, successor: None };
+    let mut succession = None;
+    if removal.dry_run || removal.mail_to.is_some() {
+        let (_, used) = usage(&context, account.id).await?;
+        (view.messages, view.bytes) = (used.items, used.bytes);
+        if let Some(heir) = removal.mail_to {
+            let heir = accounts::find(&context, &caller, "user", heir)
+                .map_err(|problem| problem.field("mail_to"))?;
+            let found =
+                successor(&context, (account.id, &shown(&context, &account)), &heir, used).await?;
+            view.successor = Some(SuccessorView::new(&context, found.clone()));
+            succession = Some(found);
+        }
+    }
+    if removal.dry_run {
+        return Ok(Json(view).into_response());
+    }
+    if let Some(succession) = succession {
+        begin(&context, &caller, &account, &succession).await?;
+        return Ok(Json(view).into_response());
+    }
+    if stays {
+        let state = AccountState::Disabled("removed by an administrator".to_owned());
+        let change = Change::SetState { account: account.id, state };
+        context.directory.change(caller.actor, change).await?;
+        return Ok(Json(view).into_response());
+    }
+    remove(&context, &caller, &account, removal.remove_mailbox).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+/// Whether the account would come back with the next change in its directory.
+pub(super) fn is_in_its_directory(context: &Context, account: &Account) -> bool {
+    let Origin::Mapped { source, .. } = &account.origin else { return false };
+    let is_gone = account.state == AccountState::Disabled(AccountState::GONE_THERE.to_owned());
+    // a removal that has begun goes on
+    let begun = context.directory.succession(account.id).is_some();
+    !is_gone && !begun && context.directory.sources().iter().any(|known| known.id == *source)
+}
+
+fn check(
+    context: &Context,
+    account: &Account,
+    removal: &Removal,
+    stays: bool,
+) -> Result<(), Problem> {
+    let name = shown(context, account);
+    let with_mailbox = removal.remove_mailbox || removal.mail_to.is_some();
+    if removal.remove_mailbox && removal.mail_to.is_some() {
+        return Err(Problem::invalid(
+            "mail_to",
+            "a mailbox is removed or goes to somebody, not both",
+        ));
+    }
+    if stays && with_mailbox {
+        let text = format!("{name} is still in the external directory and needs the mailbox");
+        return Err(conflict("mapped", text).remedy(
+            "Delete the user there first. To keep somebody out at once, disable the user here.",
+        ));
+    }
+    if with_mailbox {
+        kept::check_not_held(&context.directory, account.id, &name)?;
+    }
+    if let Some(open) = context.directory.succession(account.id).filter(|_| !with_mailbox) {
+        let to = SuccessorView::new(context, open).name;
+        let text = format!("{name} is being removed: the mailbox goes to {to}");
+        return Err(conflict("being_removed", text)
+            .remedy("Wait until all messages are there, or say what becomes of the rest."));
+    }
+    let all = context.directory.successions();
+    if let Some((whose, _)) = all.iter().find(|(_, succession)| succession.to == account.id) {
+        let kept = context.directory.kept_mailbox(*whose).map(|kept| kept.shown(*whose));
+        let whose = context.directory.account(*whose).map(|whose| shown(context, &whose)).or(kept);
+        let text = format!("{name} is about to get the mailbox of {}", whose.unwrap_or_default());
+        return Err(conflict("is_successor", text).remedy("Wait until all messages are there."));
+    }
+    Ok(())
+}
+
+async fn usage(context: &Context, account: AccountId) -> Result<(Quota, Usage), Problem> {
+    match context.stores.request(Request::Quota { mailbox: MailboxId(account.0) }).await? {
+        Answer::Quota { quota, usage } => Ok((quota, usage)),
+        Answer::Refused(Refusal::NoSuchMailbox(_)) => Ok(Default::default()),
+        Answer::Refused(refusal) => Err(refusal.into()),
+        _ => Err(Problem::internal("the store gave a wrong answer")),
+    }
+}
+
+/// What is to be done so that `heir` gets the mailbox. The quota is looked at now and not later: a mailbox that is handed over arrives
+/// whole.
+pub(super) async fn successor(
+    context: &Context,
+    (id, whose): (AccountId, &str),
+    heir: &Account,
+    used: Usage,
+) -> Result<Succession, Problem> {
+    let name = shown(context, heir);
+    let bad = |text: String| Problem::invalid("mail_to", text);
+    if heir.id == id {
+        return Err(bad("this is the user who is removed".to_owned()));
+    }
+    if context.directory.succession(heir.id).is_some() {
+        return Err(bad(format!("{name} is being removed, too")));
+    }
+    let (quota, has) = usage(context, heir.id).await?;
+    let short =
+        |limit: Option<u64>, has: u64, more: u64| limit.is_some_and(|limit| has + more > limit);
+    if short(quota.bytes, has.bytes, used.bytes) || short(quota.items, has.items, used.items) {
+        let mib = |bytes: u64| bytes.div_ceil(1 << 20);
+        let text = format!(
+            "the mailbox of {name} has no room for {} messages with {} MiB more",
+            used.items,
+            mib(used.bytes)
+        );
+        return Err(conflict("over_quota", text).field("mail_to").remedy(format!(
+            "Allow {name} at least {} MiB and {} messages, or choose somebody else.",
+            mib(has.bytes + used.bytes),
+            has.items + used.items
+        )));
+    }
+    let folder = free_folder(context, (id, whose), heir.id).await?;
+    Ok(Succession { to: heir.id, folder, messages: used.items, problem: String::new() })
+}
+
+/// `Deleted mailbox - user@domain`, or with a number if the heir has that already. A removal that goes on keeps its folder.
+async fn free_folder(
+    context: &Context,
+    (id, whose): (AccountId, &str),
+    heir: AccountId,
+) -> Result<String, Problem> {
+    let begun = context.directory.succession(id);
+    if let Some(begun) = begun.filter(|begun| begun.to == heir) {
+        return Ok(begun.folder);
+    }
+    let mut name = format!("Deleted mailbox - {}", whose.replace('/', "-"));
+    name.truncate(name.floor_char_boundary(MAX_FOLDER));
+    let request = Request::Folders { mailbox: MailboxId(heir.0) };
+    let folders = match context.stores.request(request).await? {
+        Answer::Folders(folders) => folders,
+        Answer::Refused(refusal) => return Err(refusal.into()),
+        _ => return Err(Problem::internal("the store gave a wrong answer")),
+    };
+    let is_free = |name: &String| folders.iter().all(|folder| folder.name != *name);
+    let numbered = (2..).map(|number| format!("{name} ({number})"));
+    let mut names = std::iter::once(name.clone()).chain(numbered);
+    Ok(names.find(is_free).unwrap_or(name))
+}
+
+async fn begin(
+    context: &Context,
+    caller: &Caller,
+    account: &Account,
+    succession: &Succession,
+) -> Result<(), Problem> {
+    let (name, to) =
+        (shown(context, account), SuccessorView::new(context, succession.clone()).name);
+    let text = format!("removes {name}; {to} gets the mailbox as \"{}\"", succession.folder);
+    let state = AccountState::Disabled("being removed".to_owned());
+    let changes = vec![
+        Change::SetState { account: account.id, state },
+        succession.set(account.id),
+        Change::Audit(text),
+    ];
+    context.directory.change(caller.actor.clone(), Change::All(changes)).await?;
+    Ok(())
+}
+
+async fn remove(
+    context: &Context,
+    caller: &Caller,
+    account: &Account,
+    with_mailbox: bool,
+) -> Result<(), Problem> {
+    if !with_mailbox {
+        return keep(context, caller, account).await;
+    }
+    posthouse_retention::catch_up(&context.directory).await?;
+    kept::check_not_held(&context.directory, account.id, &shown(context, account))?;
+    let mailbox = MailboxId(account.id.0);
+    let store = context.stores.store_of(mailbox);
+    accounts::remove(context, caller, account).await?;
+    // the directory knows no more where it is
+    match context.stores.request_in(store, Request::RemoveMailbox { mailbox }).await? {
+        Answer::Refused(Refusal::NoSuchMailbox(_)) => Ok(()),
+        Answer::Refused(refusal) => Err(refusal.into()),
+        _ => Ok(()),
+    }
+}
+
+/// Removes an account and keeps its mailbox.
+pub(super) async fn keep(
+    context: &Context,
+    caller: &Caller,
+    account: &Account,
+) -> Result<(), Problem> {
+    let rights = accounts::effective_rights(context, account);
+    let change = kept::removal(&context.directory, account, rights);
+    Ok(context.directory.change(caller.actor.clone(), change).await?)
+}

@@ -1,0 +1,307 @@
+//! Rooms and equipment. Those of a directory are changed there; who looks after them is decided here.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State, http::StatusCode};
+use posthouse_directory::{Account, AccountId, Booking, Change, Kind, ResourceInfo, ResourceKind};
+use posthouse_groupware::booking::{MAX_WINDOW_DAYS, WINDOW_DAYS};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+use super::accounts::{self, AccountInput, AccountView, Page};
+use crate::{
+    Caller, Context, Input, Problem,
+    problem::{At, Params},
+    validate,
+};
+
+/// Most managers of a resource, and most who are named as those who book it.
+const MAX_MANAGERS: usize = 100;
+
+/// A room or a thing.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ResourceView {
+    #[serde(flatten)]
+    account: AccountView,
+    /// Whether it is a room; else it is equipment.
+    room: bool,
+    /// How many people a room holds.
+    capacity: Option<u32>,
+    /// Where it is.
+    place: String,
+    /// Users and groups who look after it and get the mail for it, as far as the caller sees them.
+    managers: Vec<Uuid>,
+    /// Their names, in the same order.
+    manager_names: Vec<String>,
+    /// Days from now on within which a booking must begin.
+    window_days: u32,
+    /// Whether all colleagues book it; else only its managers and `bookers`.
+    open_to_all: bool,
+    /// Users and groups who book it, as far as the caller sees them.
+    bookers: Vec<Uuid>,
+    /// Their names, in the same order.
+    booker_names: Vec<String>,
+    /// Whether its managers decide what others ask for and what lies further ahead; else that is declined.
+    ask_managers: bool,
+}
+
+/// A page of resources.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ResourcePage {
+    /// The page.
+    items: Vec<ResourceView>,
+    /// How many there are in all.
+    total: usize,
+}
+
+/// A room or a thing to make or to change.
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct ResourceInput {
+    #[serde(flatten)]
+    account: AccountInput,
+    /// Whether it is a room; else it is equipment.
+    room: bool,
+    /// How many people a room holds.
+    #[serde(default)]
+    capacity: Option<u32>,
+    /// Where it is.
+    #[serde(default)]
+    place: String,
+    /// Users and groups who look after it and get the mail for it, in place of those until now that the caller sees; missing: they stay.
+    #[serde(default)]
+    managers: Option<Vec<Uuid>>,
+    /// Days from now on within which a booking must begin, up to 1,080. This and the next three stay as they are if missing.
+    #[serde(default)]
+    window_days: Option<u32>,
+    /// Whether all colleagues book it; else only its managers and `bookers`.
+    #[serde(default)]
+    open_to_all: Option<bool>,
+    /// Users and groups who book it if it is not open to all, in place of those until now that the caller sees.
+    #[serde(default)]
+    bookers: Option<Vec<Uuid>>,
+    /// Whether its managers decide what others ask for and what lies further ahead; else that is declined.
+    #[serde(default)]
+    ask_managers: Option<bool>,
+}
+
+impl ResourceInput {
+    fn kind(
+        &self,
+        context: &Context,
+        caller: &Caller,
+        before: &[AccountId],
+    ) -> Result<Kind, Problem> {
+        let managers = match &self.managers {
+            Some(wanted) => people(context, caller, "managers", before, wanted)?,
+            None => before.to_vec(),
+        };
+        let kind = if self.room { ResourceKind::Room } else { ResourceKind::Equipment };
+        let place = validate::line("place", &self.place)?;
+        Ok(Kind::Resource(ResourceInfo { kind, capacity: self.capacity, place, managers }))
+    }
+
+    /// What gives the room these terms; nothing if it has them.
+    fn terms(
+        &self,
+        context: &Context,
+        caller: &Caller,
+        room: AccountId,
+    ) -> Result<Vec<Change>, Problem> {
+        let before = context.directory.booking(room);
+        let window_days = match self.window_days.map(i64::from) {
+            None => before.window_days,
+            Some(WINDOW_DAYS) => None,
+            Some(1..=MAX_WINDOW_DAYS) => self.window_days,
+            Some(_) => {
+                return Err(Problem::invalid(
+                    "window_days",
+                    format!("from 1 to {MAX_WINDOW_DAYS} days"),
+                ));
+            }
+        };
+        let known = before.bookers.as_deref().unwrap_or_default();
+        let bookers = match (self.open_to_all.unwrap_or(before.bookers.is_none()), &self.bookers) {
+            (true, _) => None,
+            (false, Some(wanted)) => Some(people(context, caller, "bookers", known, wanted)?),
+            (false, None) => Some(known.to_vec()),
+        };
+        let ask_managers = self.ask_managers.unwrap_or(before.ask_managers);
+        let after = Booking { window_days, bookers, ask_managers };
+        Ok((after != before).then(|| after.set(room)).into_iter().collect())
+    }
+}
+
+/// Who looks after a resource.
+#[derive(Deserialize, ToSchema)]
+pub(crate) struct ManagersInput {
+    /// Users and groups, in place of those until now that the caller sees; without any it takes no mail.
+    managers: Vec<Uuid>,
+    /// `changed` of the resource as it was when the change was begun; if it was changed since, nothing is done.
+    #[serde(default)]
+    changed: Option<u64>,
+}
+
+impl ResourceView {
+    fn of(context: &Context, caller: &Caller, account: &Account) -> Self {
+        let none = ResourceInfo::default();
+        let info = match &account.kind {
+            Kind::Resource(info) => info,
+            _ => &none,
+        };
+        let seen = |ids: &[AccountId]| -> (Vec<Uuid>, Vec<String>) {
+            let all = ids.iter().filter_map(|id| context.directory.account(*id));
+            all.filter(|one| caller.sees(one.domain))
+                .map(|one| (one.id.0, one.name.clone()))
+                .unzip()
+        };
+        let terms = context.directory.booking(account.id);
+        let (managers, manager_names) = seen(&info.managers);
+        let (bookers, booker_names) = seen(terms.bookers.as_deref().unwrap_or_default());
+        Self {
+            account: AccountView::of(context, account),
+            room: info.kind == ResourceKind::Room,
+            capacity: info.capacity,
+            place: info.place.clone(),
+            managers,
+            manager_names,
+            window_days: terms.window_days.unwrap_or(WINDOW_DAYS as u32),
+            open_to_all: terms.bookers.is_none(),
+            bookers,
+            booker_names,
+            ask_managers: terms.ask_managers,
+        }
+    }
+}
+
+/// Lists resources.
+#[utoipa::path(get, path = "/resources", tag = "resources", params(Page),
+    responses((status = 200, body = ResourcePage)))]
+pub(crate) async fn list_resources(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    Params(page): Params<Page>,
+) -> Json<ResourcePage> {
+    let (found, total) = accounts::list(&context, &caller, "resource", &page);
+    let items = found.iter().map(|account| ResourceView::of(&context, &caller, account)).collect();
+    Json(ResourcePage { items, total })
+}
+
+/// One resource.
+#[utoipa::path(get, path = "/resources/{id}", tag = "resources", params(("id" = Uuid, Path)),
+    responses((status = 200, body = ResourceView)))]
+pub(crate) async fn get_resource(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+) -> Result<Json<ResourceView>, Problem> {
+    let account = accounts::find(&context, &caller, "resource", id)?;
+    Ok(Json(ResourceView::of(&context, &caller, &account)))
+}
+
+/// Makes a room or a thing. It gets mail only if it has an address and somebody looks after it.
+#[utoipa::path(post, path = "/resources", tag = "resources", request_body = ResourceInput,
+    responses((status = 201, body = ResourceView)))]
+pub(crate) async fn create_resource(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    Input(input): Input<ResourceInput>,
+) -> Result<(StatusCode, Json<ResourceView>), Problem> {
+    let kind = input.kind(&context, &caller, &[])?;
+    let account = accounts::build(&context, &caller, None, &input.account, kind)?;
+    let terms = input.terms(&context, &caller, account.id)?;
+    let account = accounts::put_with(&context, &caller, account, terms).await?;
+    Ok((StatusCode::CREATED, Json(ResourceView::of(&context, &caller, &account))))
+}
+
+/// Changes a room or a thing. Of those of a directory only who looks after them, who books them, addresses, the description and whether the address
+/// book shows them.
+#[utoipa::path(put, path = "/resources/{id}", tag = "resources", params(("id" = Uuid, Path)),
+    request_body = ResourceInput, responses((status = 200, body = ResourceView)))]
+pub(crate) async fn update_resource(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+    Input(input): Input<ResourceInput>,
+) -> Result<Json<ResourceView>, Problem> {
+    let before = accounts::find_to_change(&context, &caller, "resource", id)?;
+    let kind = input.kind(&context, &caller, managers_of(&before))?;
+    let account = accounts::build(&context, &caller, Some(&before), &input.account, kind)?;
+    let terms = input.terms(&context, &caller, account.id)?;
+    let account = accounts::replace_with(&context, &caller, &before, account, terms).await?;
+    Ok(Json(ResourceView::of(&context, &caller, &account)))
+}
+
+/// Removes a room or a thing. One of a directory comes back with the next complete reading.
+#[utoipa::path(delete, path = "/resources/{id}", tag = "resources", params(("id" = Uuid, Path)),
+    responses((status = 204, description = "Removed")))]
+pub(crate) async fn remove_resource(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+) -> Result<StatusCode, Problem> {
+    let account = accounts::find_to_change(&context, &caller, "resource", id)?;
+    // its bookings are kept like the mail of a user; a store that does not answer is asked later
+    match posthouse_retention::kept::usage(&context.stores, account.id).await {
+        Ok(usage) if usage.items > 0 => super::removal::keep(&context, &caller, &account).await?,
+        _ => accounts::remove(&context, &caller, &account).await?,
+    }
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Says who looks after a resource.
+#[utoipa::path(put, path = "/resources/{id}/managers", tag = "resources", params(("id" = Uuid, Path)),
+    request_body = ManagersInput, responses((status = 200, body = ResourceView)))]
+pub(crate) async fn set_managers(
+    State(context): State<Arc<Context>>,
+    caller: Caller,
+    At(id): At<Uuid>,
+    Input(input): Input<ManagersInput>,
+) -> Result<Json<ResourceView>, Problem> {
+    let before = accounts::find_to_change(&context, &caller, "resource", id)?;
+    accounts::unchanged_since(&before, input.changed)?;
+    let mut account = before.as_ref().clone();
+    if let Kind::Resource(info) = &mut account.kind {
+        info.managers =
+            people(&context, &caller, "managers", managers_of(&before), &input.managers)?;
+    }
+    account.changed = context.env.clock.now();
+    let account = accounts::replace(&context, &caller, &before, account).await?;
+    Ok(Json(ResourceView::of(&context, &caller, &account)))
+}
+
+fn managers_of(account: &Account) -> &[AccountId] {
+    match &account.kind {
+        Kind::Resource(info) => &info.managers,
+        _ => &[],
+    }
+}
+
+/// Those that are wanted. Of those before, the ones that the caller does not see stay.
+fn people(
+    context: &Context,
+    caller: &Caller,
+    field: &str,
+    before: &[AccountId],
+    ids: &[Uuid],
+) -> Result<Vec<AccountId>, Problem> {
+    if ids.len() > MAX_MANAGERS {
+        return Err(Problem::invalid(field, format!("at most {MAX_MANAGERS}: use a group")));
+    }
+    let mut found = Vec::new();
+    for id in ids {
+        let fits = |one: &Arc<Account>| {
+            caller.sees(one.domain) && matches!(one.kind, Kind::User(_) | Kind::Group(_))
+        };
+        let text = || Problem::invalid(field, format!("there is no user or group {id}"));
+        let manager = context.directory.account(AccountId(*id)).filter(fits).ok_or_else(text)?;
+        if !found.contains(&manager.id) {
+            found.push(manager.id);
+        }
+    }
+    let hidden = |id: &AccountId| {
+        context.directory.account(*id).is_some_and(|manager| !caller.sees(manager.domain))
+    };
+    found.extend(before.iter().copied().filter(hidden));
+    Ok(found)
+}

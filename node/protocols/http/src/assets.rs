@@ -1,0 +1,231 @@
+//! The pages: static files built into the program, and what surrounds every router.
+
+use std::{
+    borrow::Cow,
+    collections::HashMap,
+    io::Write,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
+
+use axum::{
+    Router,
+    body::Bytes,
+    extract::{DefaultBodyLimit, Request},
+    http::{HeaderMap, HeaderValue, Method, StatusCode, header, request::Parts},
+    middleware,
+    response::{IntoResponse, Response},
+};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use flate2::{Compression, write::GzEncoder};
+use parking_lot::Mutex;
+use rust_embed::{Embed, EmbeddedFile};
+use tower_http::{
+    compression::{
+        CompressionLayer,
+        predicate::{DefaultPredicate, NotForContentType, Predicate},
+    },
+    timeout::{RequestBodyTimeoutLayer, TimeoutLayer},
+};
+
+use crate::{
+    API_PREFIX, Caller, Context, Peer, Problem,
+    api::Start,
+    headers,
+    places::{AdminPort, Place},
+    problem,
+};
+
+/// Largest request body in bytes.
+pub const MAX_BODY: usize = 1 << 20;
+
+/// Longest time until an answer starts.
+const ANSWER: Duration = Duration::from_secs(120);
+
+/// Longest silence within a request body.
+const BODY_SILENCE: Duration = Duration::from_secs(20);
+
+// Which of these it is, the build script finds out.
+#[cfg(pages = "checkout")]
+#[derive(Embed)]
+#[folder = "../../web/dist"]
+struct Files;
+#[cfg(not(pages = "checkout"))]
+include!(concat!(env!("OUT_DIR"), "/pages.rs"));
+
+/// Whether the program has its pages. If not, there is one that says how to get them.
+pub const HAS_PAGES: bool = cfg!(not(pages = "missing"));
+
+/// What the page has in place of the nonce; replaced in every answer.
+const NONCE: &str = "posthouse-nonce";
+
+/// What a page has in place of [`Start`].
+const START: &str = "posthouse-start";
+
+static ADMINISTRATION: LazyLock<String> = LazyLock::new(|| {
+    text_of("index.html").unwrap_or_else(|| "<!doctype html><title>Posthouse</title>".to_owned())
+});
+
+// A program without its pages has only the one that says how to get them.
+static WEBMAIL: LazyLock<String> =
+    LazyLock::new(|| text_of("mail.html").unwrap_or_else(|| ADMINISTRATION.clone()));
+
+/// Files as gzip has made them, by name: each is packed once.
+static PACKED: LazyLock<Mutex<HashMap<String, Bytes>>> = LazyLock::new(Mutex::default);
+
+fn text_of(name: &str) -> Option<String> {
+    String::from_utf8(Files::get(name)?.data.into_owned()).ok()
+}
+
+/// Puts the pages of the set-up, the security headers and the limits around an API. Paths that the API does not know are
+/// files, or else the start page, which finds its way by itself.
+pub fn pages(api: Router) -> Router {
+    around(api, None)
+}
+
+/// As [`pages`]; with a context the node is set up, and has both programs.
+pub(crate) fn around(api: Router, context: Option<Arc<Context>>) -> Router {
+    let compress =
+        DefaultPredicate::new().and(NotForContentType::const_new("application/x-ndjson"));
+    api.fallback(move |request: Parts| file(context.clone(), request))
+        .layer(DefaultBodyLimit::max(MAX_BODY))
+        .layer(RequestBodyTimeoutLayer::new(BODY_SILENCE))
+        .layer(TimeoutLayer::with_status_code(StatusCode::SERVICE_UNAVAILABLE, ANSWER))
+        .layer(middleware::from_fn(problem::always))
+        .layer(CompressionLayer::new().compress_when(compress))
+        .layer(middleware::from_fn(headers::add))
+        .layer(middleware::from_fn(count))
+}
+
+async fn count(request: Request, next: middleware::Next) -> Response {
+    let response = next.run(request).await;
+    let class = match response.status().as_u16() {
+        ..300 => "2xx",
+        300..400 => "3xx",
+        400..500 => "4xx",
+        _ => "5xx",
+    };
+    metrics::counter!("posthouse_http_responses_total", "class" => class).increment(1);
+    response
+}
+
+async fn file(context: Option<Arc<Context>>, request: Parts) -> Response {
+    let path = request.uri.path();
+    if path.starts_with(API_PREFIX) {
+        return Problem::not_found("operation").into_response();
+    }
+    if !matches!(request.method, Method::GET | Method::HEAD) {
+        return StatusCode::METHOD_NOT_ALLOWED.into_response();
+    }
+    let name = path.trim_start_matches('/');
+    if is_for_programs(name) {
+        return StatusCode::NOT_FOUND.into_response();
+    }
+    match (Files::get(name).filter(|_| !name.ends_with(".html")), context) {
+        (Some(file), _) if name == "sw.js" => {
+            let policy = [(header::CONTENT_SECURITY_POLICY, headers::WORKER_POLICY)];
+            (policy, asset(name, file, &request.headers).await).into_response()
+        }
+        (Some(file), _) => asset(name, file, &request.headers).await,
+        (None, _) if name.starts_with("assets/") => StatusCode::NOT_FOUND.into_response(),
+        (None, Some(context)) => placed(&context, &request),
+        (None, None) => page(&ADMINISTRATION, None),
+    }
+}
+
+/// The program that lives at a path, or the way there.
+fn placed(context: &Context, request: &Parts) -> Response {
+    let Parts { uri, headers: sent, extensions, .. } = request;
+    let host = headers::host(uri, sent);
+    let port = extensions.get::<AdminPort>().copied();
+    let text = match Place::of(uri.path(), port, host.as_deref().unwrap_or(&context.host)) {
+        Place::Administration => &ADMINISTRATION,
+        Place::Webmail => &WEBMAIL,
+        Place::Moved(place) => {
+            let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+            // not for ever: an update can be taken back
+            return (StatusCode::FOUND, [(header::LOCATION, place + &query)]).into_response();
+        }
+    };
+    let peer = extensions.get::<Peer>().cloned().unwrap_or_else(Peer::unknown);
+    let caller = Caller::by_cookie(context, &peer, sent);
+    page(text, Some(Start::of(context, caller.as_ref(), &peer, host.as_deref())))
+}
+
+/// Whether only programs ask for such a path: a page would be a wrong answer to them.
+fn is_for_programs(name: &str) -> bool {
+    let first = name.split('/').next().unwrap_or_default().to_ascii_lowercase();
+    [".well-known", "autodiscover", "microsoft-server-activesync", "ews", "jmap"]
+        .contains(&first.as_str())
+}
+
+fn page(text: &str, start: Option<Start>) -> Response {
+    let nonce = STANDARD.encode(rand::random::<[u8; 18]>());
+    let Ok(policy) = HeaderValue::from_str(&headers::page_policy(&nonce)) else {
+        return StatusCode::INTERNAL_SERVER_ERROR.into_response();
+    };
+    let kind = HeaderValue::from_static("text/html; charset=utf-8");
+    let headers = [(header::CONTENT_TYPE, kind), (header::CONTENT_SECURITY_POLICY, policy)];
+    let start = escaped(&serde_json::to_string(&start).unwrap_or_default());
+    // the nonce first: it goes into nothing that people have written
+    (headers, text.replace(NONCE, &nonce).replacen(START, &start, 1)).into_response()
+}
+
+/// As the value of an attribute.
+fn escaped(text: &str) -> String {
+    let special = [('&', "&amp;"), ('"', "&quot;"), ('\'', "&#39;"), ('<', "&lt;"), ('>', "&gt;")];
+    special.into_iter().fold(text.to_owned(), |text, (one, written)| text.replace(one, written))
+}
+
+/// Names under `assets/` hold a hash of the content, so they may be kept for ever.
+async fn asset(name: &str, file: EmbeddedFile, request: &HeaderMap) -> Response {
+    let tag = format!("\"{}\"", STANDARD.encode(file.metadata.sha256_hash()));
+    let keep = if name.starts_with("assets/") {
+        "public, max-age=31536000, immutable"
+    } else if name == "sw.js" || name.contains("manifest") {
+        // browsers must hear of an update at once
+        "no-cache"
+    } else {
+        "public, max-age=3600"
+    };
+    let same = request
+        .get_all(header::IF_NONE_MATCH)
+        .iter()
+        .filter_map(|value| value.to_str().ok())
+        .any(|value| value.split(',').any(|one| one.trim().trim_start_matches("W/") == tag));
+    let fixed = [(header::ETAG, tag), (header::CACHE_CONTROL, keep.to_owned())];
+    if same {
+        return (StatusCode::NOT_MODIFIED, fixed).into_response();
+    }
+    let kind = mime_guess::from_path(name).first_or_octet_stream();
+    let is_text =
+        kind.type_() == "text" || kind.subtype() == "javascript" || kind.subtype() == "svg";
+    let kind = [(header::CONTENT_TYPE, kind.to_string())];
+    if is_text
+        && takes_gzip(request)
+        && let Some(packed) = packed(name, file.data.clone()).await
+    {
+        let how = [(header::CONTENT_ENCODING, "gzip"), (header::VARY, "accept-encoding")];
+        return (fixed, kind, how, packed).into_response();
+    }
+    (fixed, kind, file.data).into_response()
+}
+
+/// As browsers say it. Who gives weights is served by the layer that reads them.
+fn takes_gzip(request: &HeaderMap) -> bool {
+    let taken = request.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok());
+    taken.is_some_and(|taken| taken.split(',').any(|one| one.trim() == "gzip"))
+}
+
+async fn packed(name: &str, data: Cow<'static, [u8]>) -> Option<Bytes> {
+    if let Some(known) = PACKED.lock().get(name) {
+        return Some(known.clone());
+    }
+    let pack = move || {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
+        encoder.write_all(&data).and_then(|()| encoder.finish())
+    };
+    let packed = Bytes::from(tokio::task::spawn_blocking(pack).await.ok()?.ok()?);
+    PACKED.lock().insert(name.to_owned(), packed.clone());
+    Some(packed)
+}

@@ -1,0 +1,419 @@
+//! A message of the properties that a client gives (RFC 8621 §4.6).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use axum::body::Bytes;
+use mail_builder::{
+    encoders::{Base64Encoder, QuotedPrintableEncoder},
+    headers::{Header as _, content_type::ContentType},
+};
+use posthouse_mime::{Structure, date_time};
+use serde_json::Value;
+
+use super::{
+    fields::Named,
+    write::{self, MAX_LINE},
+};
+use crate::codec::{Object, SetError};
+
+/// Deepest nesting of parts.
+const MAX_DEPTH: usize = 16;
+/// Properties that say where the message goes, or what is in it.
+const NO_FIELDS: [&str; 8] = [
+    "mailboxIds",
+    "keywords",
+    "receivedAt",
+    "bodyStructure",
+    "bodyValues",
+    "textBody",
+    "htmlBody",
+    "attachments",
+];
+
+/// A message that lacks nothing but the bytes of its blobs.
+pub(crate) struct Draft {
+    header: Fields,
+    root: Piece,
+}
+
+/// What a new message gets from outside.
+pub(crate) struct Stamp {
+    pub(crate) seconds: u64,
+    pub(crate) random: u128,
+    /// For its Message-ID.
+    pub(crate) domain: String,
+}
+
+#[derive(Default)]
+struct Fields {
+    text: String,
+    /// In lower case.
+    names: BTreeSet<String>,
+}
+
+struct Piece {
+    kind: String,
+    charset: Option<String>,
+    name: Option<String>,
+    disposition: Option<String>,
+    cid: Option<String>,
+    fields: Fields,
+    content: Content,
+}
+
+enum Content {
+    Text(String),
+    Blob(String),
+    Parts(Vec<Piece>),
+}
+
+impl Fields {
+    fn add(&mut self, named: Named<'_>, value: &Value) -> Result<(), &'static str> {
+        if !self.names.insert(named.field.to_ascii_lowercase()) {
+            return Err("the field is given twice");
+        }
+        self.text += &write::fields(named, value).ok_or("it cannot be written into a header")?;
+        Ok(())
+    }
+}
+
+/// Reads the parts of one message.
+struct Reader<'a> {
+    values: &'a Value,
+    parts: usize,
+    /// Bytes of text that may still be used: many parts may name one value.
+    room: usize,
+}
+
+impl Draft {
+    /// `most`: bytes of the largest message.
+    pub(crate) fn read(email: &Object, most: usize) -> Result<Self, SetError> {
+        let given = |name: &str| email.get(name).filter(|value| !value.is_null());
+        let mut header = Fields::default();
+        for (name, value) in email
+            .iter()
+            .filter(|(name, value)| !NO_FIELDS.contains(&name.as_str()) && !value.is_null())
+        {
+            let named = Named::of_email(name)
+                .filter(|named| !named.field.to_ascii_lowercase().starts_with("content-"));
+            let named = named.ok_or_else(|| SetError::invalid(name, "it cannot be set"))?;
+            header.add(named, value).map_err(|why| SetError::invalid(name, why))?;
+        }
+        let mut reader =
+            Reader { values: given("bodyValues").unwrap_or(&Value::Null), parts: 0, room: most };
+        let root = match given("bodyStructure") {
+            Some(_)
+                if ["textBody", "htmlBody", "attachments"]
+                    .iter()
+                    .any(|name| given(name).is_some()) =>
+            {
+                return Err(SetError::invalid("bodyStructure", "it says all about the parts"));
+            }
+            Some(part) => reader.piece(part, "bodyStructure", "text/plain", 0)?,
+            None => reader.usual(email)?,
+        };
+        if let Some(twice) = root.fields.names.intersection(&header.names).next() {
+            return Err(SetError::invalid("bodyStructure", format!("{twice} is given twice")));
+        }
+        Ok(Self { header, root })
+    }
+
+    /// Ids, as often as they are used.
+    pub(crate) fn blobs(&self) -> Vec<String> {
+        let (mut all, mut open) = (Vec::new(), vec![&self.root]);
+        while let Some(piece) = open.pop() {
+            match &piece.content {
+                Content::Blob(id) => all.push(id.clone()),
+                Content::Parts(parts) => open.extend(parts),
+                Content::Text(_) => {}
+            }
+        }
+        all
+    }
+
+    pub(crate) fn write(&self, blobs: &BTreeMap<String, Bytes>, stamp: &Stamp) -> Vec<u8> {
+        let mut out = self.header.text.clone().into_bytes();
+        for (name, value) in [
+            ("Date", date_time(stamp.seconds)),
+            ("Message-ID", format!("<{:032x}@{}>", stamp.random, stamp.domain)),
+            ("MIME-Version", "1.0".to_owned()),
+        ] {
+            if [&self.header, &self.root.fields]
+                .iter()
+                .all(|fields| !fields.names.contains(&name.to_ascii_lowercase()))
+            {
+                out.extend(format!("{name}: {value}\r\n").bytes());
+            }
+        }
+        self.root.write(&mut out, blobs, &format!("=_{:016x}", stamp.random as u64), 0);
+        out
+    }
+}
+
+impl Reader<'_> {
+    /// Text, the same as HTML with its pictures, and attachments.
+    fn usual(&mut self, email: &Object) -> Result<Piece, SetError> {
+        let mut list = |name: &str, usual: &str| match email.get(name).unwrap_or(&Value::Null) {
+            Value::Null => Ok(Vec::new()),
+            Value::Array(all) => {
+                all.iter().map(|part| self.piece(part, name, usual, MAX_DEPTH)).collect()
+            }
+            _ => Err(SetError::invalid(name, "it is a list")),
+        };
+        let (text, html) = (list("textBody", "text/plain")?, list("htmlBody", "text/html")?);
+        let mut files = list("attachments", "application/octet-stream")?;
+        for (name, parts, kind) in
+            [("textBody", &text, "text/plain"), ("htmlBody", &html, "text/html")]
+        {
+            if parts.len() > 1 || parts.iter().any(|part| part.kind != kind) {
+                return Err(SetError::invalid(name, format!("it is one part of the type {kind}")));
+            }
+        }
+        let is_named = |file: &mut Piece| match (&file.cid, html.first().map(|html| &html.content))
+        {
+            (Some(cid), Some(Content::Text(html))) if html.contains(&format!("cid:{cid}")) => true,
+            (Some(_), Some(_)) => file.disposition.as_deref() == Some("inline"),
+            _ => false,
+        };
+        let mut pictures: Vec<_> = files.extract_if(.., is_named).collect();
+        for (parts, how) in [(&mut pictures, "inline"), (&mut files, "attachment")] {
+            for part in parts {
+                part.disposition.get_or_insert_with(|| how.to_owned());
+            }
+        }
+        let html = Piece::joined("related", html.into_iter().chain(pictures));
+        let text = Piece::joined("alternative", text.into_iter().chain(html));
+        let text =
+            text.unwrap_or_else(|| Piece::new("text/plain".into(), Content::Text(String::new())));
+        Ok(match files.is_empty() {
+            true => text,
+            false => Piece::new(
+                "multipart/mixed".into(),
+                Content::Parts([text].into_iter().chain(files).collect()),
+            ),
+        })
+    }
+
+    fn piece(
+        &mut self,
+        part: &Value,
+        within: &str,
+        usual: &str,
+        depth: usize,
+    ) -> Result<Piece, SetError> {
+        let invalid = |why: &str| SetError::invalid(within, why);
+        let part = part.as_object().ok_or_else(|| invalid("a part is an object"))?;
+        self.parts += 1;
+        if self.parts >= Structure::MAX_PARTS / 2 {
+            return Err(SetError::new("tooLarge", "too many parts"));
+        }
+        let text = |name: &str, fits: fn(&str) -> bool| match part.get(name).unwrap_or(&Value::Null)
+        {
+            Value::Null => Ok(None),
+            Value::String(text) if fits(text) => Ok(Some(text.clone())),
+            _ => Err(invalid(&format!("{name} is not allowed so"))),
+        };
+        let is_type =
+            |text: &str| text.split_once('/').is_some_and(|(a, b)| is_token(a) && is_token(b));
+        let kind = text("type", is_type)?.map(|kind| kind.to_ascii_lowercase());
+        let charset = text("charset", is_token)?;
+        let children = part.get("subParts").and_then(Value::as_array);
+        let has_parts =
+            kind.as_ref().map_or(children.is_some(), |kind| kind.starts_with("multipart/"));
+        let content = match (text("partId", |_| true)?, text("blobId", |_| true)?, children) {
+            (None, None, Some(all)) if has_parts && depth < MAX_DEPTH && !all.is_empty() => {
+                let all = all.iter().map(|one| self.piece(one, within, "text/plain", depth + 1));
+                Content::Parts(all.collect::<Result<_, _>>()?)
+            }
+            (Some(id), None, None) if !has_parts && charset.is_none() => {
+                Content::Text(self.value(&id)?)
+            }
+            // a part as it was told has the number that it had in the other message
+            (number, Some(id), None)
+                if !has_parts
+                    && number.as_ref().is_none_or(|number| self.values[number].is_null()) =>
+            {
+                Content::Blob(id)
+            }
+            _ => {
+                return Err(invalid(
+                    "a part has one of partId (without charset), blobId and subParts",
+                ));
+            }
+        };
+        let kind =
+            kind.unwrap_or_else(|| if has_parts { "multipart/mixed" } else { usual }.to_owned());
+        let mut piece = Piece { charset, ..Piece::new(kind, content) };
+        piece.name = text("name", |name| name.len() <= 1000)?.map(|name| write::one_line(&name));
+        piece.disposition = text("disposition", is_token)?.map(|how| how.to_ascii_lowercase());
+        piece.cid = text("cid", |cid| write::is_word(cid) && cid.len() < 900)?;
+        for (name, value) in part.iter().filter(|(_, value)| !value.is_null()) {
+            piece.add_field(name, value).map_err(|why| invalid(&format!("{name}: {why}")))?;
+        }
+        Ok(piece)
+    }
+
+    fn value(&mut self, id: &str) -> Result<String, SetError> {
+        let value = &self.values[id];
+        let is_whole = value["isTruncated"] != true && value["isEncodingProblem"] != true;
+        let text = value["value"].as_str().filter(|_| is_whole);
+        let text = text.ok_or_else(|| {
+            SetError::invalid("bodyValues", format!("{id} is missing or not whole"))
+        })?;
+        self.room = self
+            .room
+            .checked_sub(text.len())
+            .ok_or_else(|| SetError::new("tooLarge", "too much text"))?;
+        Ok(text.to_owned())
+    }
+}
+
+fn is_token(text: &str) -> bool {
+    (1..=127).contains(&text.len())
+        && text.bytes().all(|c| c.is_ascii_alphanumeric() || b"!#$&^_.+-".contains(&c))
+}
+
+impl Piece {
+    fn new(kind: String, content: Content) -> Self {
+        Self {
+            kind,
+            charset: None,
+            name: None,
+            disposition: None,
+            cid: None,
+            fields: Fields::default(),
+            content,
+        }
+    }
+
+    /// A multipart, if there are several.
+    fn joined(subtype: &str, parts: impl Iterator<Item = Self>) -> Option<Self> {
+        let mut parts: Vec<_> = parts.collect();
+        match parts.len() {
+            0 | 1 => parts.pop(),
+            _ => Some(Self::new(format!("multipart/{subtype}"), Content::Parts(parts))),
+        }
+    }
+
+    fn add_field(&mut self, property: &str, value: &Value) -> Result<(), &'static str> {
+        let raw = |field| Named { field, form: super::fields::Form::Raw, all: false };
+        match property {
+            "partId" | "blobId" | "subParts" | "size" | "type" | "charset" | "name"
+            | "disposition" => Ok(()),
+            "cid" => {
+                let id = format!(" <{}>", self.cid.as_deref().unwrap_or_default());
+                self.fields.add(raw("Content-ID"), &id.into())
+            }
+            "language" => {
+                let tags = value.as_array().ok_or("it is a list")?.iter();
+                let tags: Option<Vec<_>> =
+                    tags.map(|tag| tag.as_str().filter(|tag| is_token(tag))).collect();
+                let tags = format!(" {}", tags.ok_or("it is no language")?.join(", "));
+                self.fields.add(raw("Content-Language"), &tags.into())
+            }
+            "location" => {
+                let place =
+                    value.as_str().filter(|place| write::is_word(place)).ok_or("it is no URI")?;
+                self.fields.add(raw("Content-Location"), &format!(" {place}").into())
+            }
+            _ => {
+                let named = Named::read(property).ok_or("it cannot be set")?;
+                match named.field.to_ascii_lowercase().as_str() {
+                    "content-type" | "content-transfer-encoding" => Err("the server writes it"),
+                    "content-disposition" if self.disposition.is_some() => {
+                        Err("the field is given twice")
+                    }
+                    _ => self.fields.add(named, value),
+                }
+            }
+        }
+    }
+
+    fn write(&self, out: &mut Vec<u8>, blobs: &BTreeMap<String, Bytes>, mark: &str, depth: usize) {
+        let mut kind = ContentType::new(self.kind.as_str());
+        let boundary = format!("{mark}_{depth:02}");
+        let (encoding, body) = match &self.content {
+            Content::Parts(parts) => {
+                kind = kind.attribute("boundary", boundary.as_str());
+                if let Some(first) = parts.first().filter(|_| self.kind == "multipart/related") {
+                    kind = kind.attribute("type", first.kind.as_str());
+                }
+                (None, Vec::new())
+            }
+            Content::Text(text) => {
+                kind = kind.attribute("charset", "utf-8");
+                encoded_text(text)
+            }
+            Content::Blob(id) => {
+                let bytes = blobs.get(id).map_or(&[][..], |bytes| bytes);
+                // a message in a message is not encoded (RFC 2046 §5.2.1), unless it could not travel
+                match self.kind.starts_with("message/") && can_travel(bytes) {
+                    true => {
+                        (Some(if bytes.is_ascii() { "7bit" } else { "8bit" }), with_crlf(bytes))
+                    }
+                    false => (
+                        Some("base64"),
+                        Base64Encoder::new().wrap_lines().encode(bytes).unwrap_or_default(),
+                    ),
+                }
+            }
+        };
+        for (name, value) in [("charset", &self.charset), ("name", &self.name)] {
+            kind.attributes.extend(value.as_deref().map(|value| (name.into(), value.into())));
+        }
+        out.extend(b"Content-Type: ");
+        kind.write_header(out, 14);
+        if let Some(how) = self
+            .disposition
+            .as_deref()
+            .filter(|_| !self.fields.names.contains("content-disposition"))
+        {
+            let mut how = ContentType::new(how);
+            how.attributes
+                .extend(self.name.as_deref().map(|name| ("filename".into(), name.into())));
+            out.extend(b"Content-Disposition: ");
+            how.write_header(out, 21);
+        }
+        out.extend(self.fields.text.bytes());
+        if let Some(encoding) = encoding {
+            out.extend(format!("Content-Transfer-Encoding: {encoding}\r\n").bytes());
+        }
+        out.extend(b"\r\n");
+        out.extend(body);
+        if let Content::Parts(parts) = &self.content {
+            for part in parts {
+                out.extend(format!("--{boundary}\r\n").bytes());
+                part.write(out, blobs, mark, depth + 1);
+                out.extend(b"\r\n");
+            }
+            out.extend(format!("--{boundary}--\r\n").bytes());
+        }
+    }
+}
+
+fn encoded_text(text: &str) -> (Option<&'static str>, Vec<u8>) {
+    let bytes = with_crlf(text.replace('\0', "").as_bytes());
+    if bytes.is_ascii() && can_travel(&bytes) {
+        return (Some("7bit"), bytes);
+    }
+    let encoded = QuotedPrintableEncoder::new().preserve_line_breaks().encode(&bytes);
+    (Some("quoted-printable"), encoded.unwrap_or_default())
+}
+
+fn can_travel(bytes: &[u8]) -> bool {
+    !bytes.contains(&0) && bytes.split(|byte| *byte == b'\n').all(|line| line.len() <= MAX_LINE)
+}
+
+/// Every kind of line end as CRLF.
+pub(crate) fn with_crlf(bytes: &[u8]) -> Vec<u8> {
+    let (mut out, mut last) = (Vec::with_capacity(bytes.len()), 0);
+    for &byte in bytes {
+        match byte {
+            b'\n' if last == b'\r' => {}
+            b'\r' | b'\n' => out.extend(b"\r\n"),
+            _ => out.push(byte),
+        }
+        last = byte;
+    }
+    out
+}

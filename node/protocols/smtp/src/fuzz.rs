@@ -1,0 +1,84 @@
+//! What the fuzzer and the tests with mutated input both try, and what must hold for any input.
+
+use hickory_resolver::proto::rr::rdata::tlsa::{CertUsage, Matching, Selector, TLSA};
+use posthouse_directory::{LocalTime, Times};
+
+use crate::{
+    message::srs,
+    sender::{dane, sts},
+    serve::judge::trace,
+};
+
+/// Texts to begin with.
+pub const TEXTS: &[&[u8]] = &[
+    b"version: STSv1\r\nmode: enforce\r\nmx: *.x.test\r\nmx: mx.x.test\r\nmax_age: 86400\r\n",
+    b"from [192.0.2.9] (helo=[10.0.0.1]) (x [IPv6:2001:db8::1])\r\n\tby relay.test",
+    b"SRS0=abcdefgh=aa=news.test=anna",
+    b"anna=x@news.test",
+    b"Mon-Fri 08:00-18:00, Sat, Fri 18:00 - Mon 08:00, 2026-12-24 12:00 - 2027-01-02 08:00",
+    b"Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\nContent-Type: text/calendar; charset=latin1\r\n\
+      Content-Transfer-Encoding: quoted-printable\r\n\r\nBEGIN:VCALENDAR=0D=0A=FC\r\n--b--\r\n",
+];
+
+/// Any text: as a policy (MTA-STS), a Received field, an address (SRS), times, and a message with an invitation.
+pub fn text(data: &[u8]) {
+    if let Some(calendar) = posthouse_mime::calendar(data) {
+        assert!(calendar.chars().count() <= data.len());
+    }
+    let text = &*String::from_utf8_lossy(data);
+    if let Some(policy) = sts::Policy::parse("1", text) {
+        assert!(policy.max_age <= sts::MAX_AGE && (!policy.enforce || !policy.mx.is_empty()));
+        let is_named =
+            policy.mx.iter().any(|one| one == "*.else.example" || one == "a.else.example");
+        assert_eq!(policy.allows("A.else.example."), is_named);
+    }
+    if let Some((_, helo)) = trace::hop(text) {
+        assert!(text.contains(&helo) && text.contains('['));
+    }
+    let key = [7; 32];
+    assert_eq!(srs::unwrap(&key, 0, text), None, "nobody guesses a seal");
+    // a domain has no `=`
+    let is_address = text.rsplit_once('@').is_some_and(|(_, domain)| !domain.contains('='));
+    if let Some(wrapped) = srs::wrap(&key, 1_023, text, "us.test").filter(|_| is_address) {
+        let local = wrapped.strip_suffix("@us.test").unwrap_or_default();
+        assert_eq!(srs::unwrap(&key, 1_025, local).as_deref(), Some(text));
+    }
+    if let Ok(times) = Times::parse(text) {
+        let at = LocalTime { date: (2026, 12, 25), minute: 600, weekday: 4 };
+        assert_eq!(
+            Times::parse(&format!(" {text}")).map_or(times.holds(at), |same| same.holds(at)),
+            times.holds(at)
+        );
+    }
+}
+
+/// Any certificate of a next hop (DANE): only a record about these very bytes vouches for it.
+pub fn certificate(data: &[u8]) {
+    let record =
+        |usage, selector, data: &[u8]| TLSA::new(usage, selector, Matching::Raw, data.to_vec());
+    let other = [data, b"x"].concat();
+    let others = [CertUsage::DaneEe, CertUsage::DaneTa]
+        .map(|usage| [Selector::Full, Selector::Spki].map(|of| record(usage, of, &other)));
+    assert!(!dane::is_believed(others.concat(), data, data));
+    assert!(dane::is_believed(vec![record(CertUsage::DaneEe, Selector::Full, data)], data, b""));
+    // as an authority it is read whole, and has signed no such thing
+    assert!(!dane::is_believed(vec![record(CertUsage::DaneTa, Selector::Full, data)], b"0", data));
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_filter::fuzz::mutated;
+
+    use super::*;
+
+    #[test]
+    fn mutated_policies_hops_addresses_times_and_invitations_keep_their_promises() {
+        TEXTS.iter().flat_map(|seed| mutated(seed, 3_000)).for_each(|data| text(&data));
+    }
+
+    #[test]
+    fn mutated_certificates_are_believed_by_their_own_record_only() {
+        let made = rcgen::generate_simple_self_signed(vec!["mx.test".to_owned()]).unwrap();
+        mutated(made.cert.der(), 1_000).for_each(|data| certificate(&data));
+    }
+}

@@ -1,0 +1,231 @@
+//! Who a submitted message says that it is from.
+//!
+//! Reading is as strict as with a stranger: a field that could be read in two ways is refused. But where only one address can be found
+//! in it, that is the one that was meant, and the field is written properly.
+
+use posthouse_mime::{
+    Field, Header, MailAddress, addresses, decode_words, mailbox_list, write_addresses,
+};
+
+use crate::codec::{Address, Refused, Reply};
+
+/// Fields that name who wrote a message, and who sent it again.
+const SENDERS: [&str; 2] = ["From", "Sender"];
+const RESENDERS: [&str; 2] = ["Resent-From", "Resent-Sender"];
+
+/// What one field says.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Claim {
+    /// As `local@domain`; none if the field says nothing and is left out.
+    pub addresses: Vec<String>,
+    /// What the field must be instead, if it is not proper.
+    pub value: Option<String>,
+}
+
+/// The fields whose addresses must be the user's, and what they say.
+pub(super) struct Claims<'a>(Vec<(Field<'a>, Claim)>);
+
+impl Claims<'_> {
+    /// All addresses.
+    pub(super) fn addresses(&self) -> Vec<String> {
+        self.0.iter().flat_map(|(_, claim)| claim.addresses.iter().cloned()).collect()
+    }
+
+    /// What this very field says, if it is one of them.
+    pub(super) fn of(&self, field: &Field<'_>) -> Option<&Claim> {
+        let is_it = |(one, _): &&(Field<'_>, Claim)| std::ptr::eq(one.raw, field.raw);
+        self.0.iter().find(is_it).map(|(_, claim)| claim)
+    }
+}
+
+/// Reads them. `sender` is the sender of the envelope, who is meant where a field has only a name.
+///
+/// Who sends a message again (RFC 5322 §3.6.6) answers for the newest Resent fields; the rest stays as its author wrote it.
+pub(super) fn read<'a>(header: &Header<'a>, sender: Option<&str>) -> Result<Claims<'a>, Refused> {
+    let read = |field: Field<'a>| {
+        // each program reads raw bytes of an old charset in its own way
+        let is_plain = std::str::from_utf8(field.value).is_ok();
+        Ok((field, claim(field.name, &header.text(&field), is_plain, sender)?))
+    };
+    let is_one = |names: [&str; 2], field: &Field<'_>| names.iter().any(|name| field.is(name));
+    let newest = header
+        .fields()
+        .skip_while(|field| !is_resent(field.name))
+        // each hop writes a Received above the Resent fields that it got
+        .take_while(|field| !field.is("Received"))
+        .filter(|field| is_one(RESENDERS, field));
+    let mut claims: Vec<_> = newest.map(read).collect::<Result<_, Refused>>()?;
+    if claims.iter().all(|(_, claim)| claim.addresses.is_empty()) {
+        let authors = header.fields().filter(|field| is_one(SENDERS, field)).map(read);
+        claims.extend(authors.collect::<Result<Vec<_>, Refused>>()?);
+    }
+    Ok(Claims(claims))
+}
+
+fn is_resent(name: &str) -> bool {
+    name.get(..7).is_some_and(|start| start.eq_ignore_ascii_case("resent-"))
+}
+
+/// What `value` says. Others read the same in the field as it came only if it `is_plain`.
+fn claim(name: &str, value: &str, is_plain: bool, sender: Option<&str>) -> Result<Claim, Refused> {
+    let claim = match claimed(value) {
+        Some(list) if is_plain => Some(Claim { addresses: list, value: None }),
+        Some(list) => written(&addresses(value, usize::MAX), list),
+        None => meant(value, sender),
+    };
+    claim.ok_or_else(|| {
+        let text = format!("{name} is {:?}; write it as Name <name@example.net>", short(value));
+        Refused::new(Reply::BadHeader, text)
+    })
+}
+
+/// The claim that a field makes with one address in it, or with none.
+fn meant(value: &str, sender: Option<&str>) -> Option<Claim> {
+    let (address, rest): (Vec<_>, Vec<_>) = addresses(value, usize::MAX)
+        .into_iter()
+        .partition(|one| one.host.as_ref().is_some_and(|host| !host.is_empty()));
+    let words = |one: MailAddress| one.name.or(one.mailbox).filter(|text| !text.is_empty());
+    let rest = rest.into_iter().filter_map(words).collect::<Vec<_>>().join(", ");
+    let (name, one) = match (address.as_slice(), value.matches('@').count()) {
+        ([one], 1) => (one.name.clone().unwrap_or(rest), one.clone()),
+        ([], 0) if rest.is_empty() => return Some(Claim { addresses: Vec::new(), value: None }),
+        // an address in an encoded word is meant as one, and others may take it for that
+        ([], 0) if !decode_words(&rest).contains('@') => (rest, addresses(sender?, 1).pop()?),
+        _ => return None,
+    };
+    let found = claimed(&write_addresses(&[MailAddress { name: None, ..one }]))?;
+    let mut one = addresses(found.first()?, 1).pop()?;
+    one.name = Some(name).filter(|name| one.mailbox.as_ref() != Some(name));
+    written(&[one], found)
+}
+
+/// The claim with a proper field. What goes out must say what was checked.
+fn written(list: &[MailAddress], addresses: Vec<String>) -> Option<Claim> {
+    let value = write_addresses(list);
+    let again = claimed(&value.replace("\r\n", ""));
+    (again.as_ref() == Some(&addresses)).then_some(Claim { addresses, value: Some(value) })
+}
+
+/// What everybody reads in a value.
+fn claimed(value: &str) -> Option<Vec<String>> {
+    mailbox_list(value).and_then(|list| parsed(&list))
+}
+
+fn parsed(list: &[String]) -> Option<Vec<String>> {
+    list.iter().map(|text| Some(Address::parse(text)?.address.to_string())).collect()
+}
+
+/// Text of a field for an answer: ASCII, and not too much of it.
+pub(super) fn short(value: &str) -> String {
+    let text = decode_words(value);
+    let plain = text.chars().map(|c| if c.is_ascii_graphic() || c == ' ' { c } else { '?' });
+    plain.take(60).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_address_is_enough_and_two_are_refused() {
+        let read = |value: &str| claim("From", value, true, Some("anna@x.test"));
+        for (value, addresses, proper) in [
+            ("Anna <anna@x.test>", &["anna@x.test"][..], None),
+            ("a@x.test, \"B, C\" <b@y.test>", &["a@x.test", "b@y.test"], None),
+            ("Berg, Anna <anna@x.test>", &["anna@x.test"], Some("\"Berg, Anna\" <anna@x.test>")),
+            (
+                "=?utf-8?Q?Berg,_Anna?= <anna@x.test>",
+                &["anna@x.test"],
+                Some("\"Berg, Anna\" <anna@x.test>"),
+            ),
+            (
+                "Scan: 2nd floor <anna@x.test>",
+                &["anna@x.test"],
+                Some("\"Scan: 2nd floor\" <anna@x.test>"),
+            ),
+            ("anna@x.test;", &["anna@x.test"], Some("anna@x.test")),
+            ("anna@x.test,", &["anna@x.test"], Some("anna@x.test")),
+            ("<mailto:anna@x.test>", &["anna@x.test"], Some("anna@x.test")),
+            ("Anna anna@x.test", &["anna@x.test"], Some("Anna <anna@x.test>")),
+            ("Anna <anna@x.test", &["anna@x.test"], Some("Anna <anna@x.test>")),
+            ("\"odd name\"@x.test;", &["\"odd name\"@x.test"], Some("\"odd name\"@x.test")),
+            ("anna", &["anna@x.test"], Some("anna@x.test")),
+            ("Scanner, 2nd floor", &["anna@x.test"], Some("\"Scanner, 2nd floor\" <anna@x.test>")),
+            ("\"Scanner\" <>", &["anna@x.test"], Some("Scanner <anna@x.test>")),
+            ("", &[], None),
+            ("<>", &[], None),
+        ] {
+            let claim = read(value).unwrap();
+            assert_eq!(
+                (&claim.addresses[..], claim.value.as_deref()),
+                (&addresses.iter().map(ToString::to_string).collect::<Vec<_>>()[..], proper),
+                "{value}"
+            );
+        }
+        for value in [
+            "a@x.test b@y.test",
+            "<a@x.test> <b@y.test>",
+            "a@x.test; b@y.test",
+            "<a@x.test<b@y.test>>",
+            "<@r.test:a@x.test>",
+            "\"a@x.test, b@y.test\" (b@y.test",
+            "(a@x.test",
+            "\"Anna <a@x.test>",
+            "a\u{0}@x.test",
+            "a@x.test@y.test",
+            "a@",
+            "=?utf-8?q?b=40y.test?=",
+            "[,b@y.test,] <a@x.test>",
+        ] {
+            let refusal = read(value).unwrap_err();
+            assert_eq!(refusal.reply, Reply::BadHeader, "{value}");
+            let word = refusal.word.unwrap_or_default();
+            assert!(word.starts_with("From is \"") && word.is_ascii(), "{word}");
+        }
+        assert!(claim("From", "anna", true, None).is_err());
+    }
+
+    #[test]
+    fn raw_bytes_of_old_charsets_are_written_anew() {
+        const KIND: &[u8] = b"\r\nContent-Type: text/plain; charset=";
+        for (field, charset, value) in [
+            // a backslash to some, half of a letter to others
+            (
+                &b"(\x83\x5c) \"x) b@y.test (\" <a@x.test>"[..],
+                "shift_jis",
+                "\"x) b@y.test (\" <a@x.test>",
+            ),
+            (b"J\xfcrgen <a@x.test>, c@x.test", "", "=?utf-8?Q?J=C3=BCrgen?= <a@x.test>, c@x.test"),
+        ] {
+            let message = [b"From: ", field, KIND, charset.as_bytes(), b"\r\n\r\n"].concat();
+            let claims = read(&Header::of(&message), None).unwrap();
+            assert_eq!(claims.0[0].1.value.as_deref(), Some(value), "{charset}");
+            assert_eq!(claims.addresses()[0], "a@x.test");
+        }
+    }
+
+    #[test]
+    fn the_newest_resent_fields_count() {
+        for (fields, claimed) in [
+            ("From: a@x.test\r\nSender: b@x.test\r\n", &["a@x.test", "b@x.test"][..]),
+            ("Resent-From: a@x.test\r\nFrom: b@x.test\r\n", &["a@x.test"]),
+            (
+                "From: b@x.test\r\nResent-Date: x\r\nresent-from: a@x.test\r\nResent-Sender: c@x.test\r\n",
+                &["a@x.test", "c@x.test"],
+            ),
+            ("Resent-From: a@x.test\r\nReceived: x\r\nResent-From: b@x.test\r\n", &["a@x.test"]),
+            // nobody says that he sent it again
+            ("Resent-To: a@x.test\r\nFrom: b@x.test\r\n", &["b@x.test"]),
+            ("Resent-From:\r\nFrom: b@x.test\r\n", &["b@x.test"]),
+            ("Resent-From: <>\r\nFrom: b@x.test\r\n", &["b@x.test"]),
+            (
+                "Resent-To: a@x.test\r\nReceived: x\r\nResent-From: a@x.test\r\nFrom: b@x.test\r\n",
+                &["b@x.test"],
+            ),
+        ] {
+            let message = format!("{fields}\r\n");
+            let claims = read(&Header::of(message.as_bytes()), Some("s@x.test")).unwrap();
+            assert_eq!(claims.addresses(), claimed, "{fields}");
+        }
+    }
+}

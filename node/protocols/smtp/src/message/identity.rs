@@ -1,0 +1,71 @@
+//! Whether a message is one that has been sent before.
+
+use posthouse_cluster::Timestamp;
+use posthouse_mime::Header;
+use posthouse_store::DeliveryId;
+
+/// What a message is called in the log from its acceptance to its last recipient, in its Received field, and to the client.
+pub fn log_id(delivery: DeliveryId) -> String {
+    format!("{:016x}", delivery.0 >> 64)
+}
+
+/// What sets these hashes apart from all others.
+const CONTEXT: &str = "Posthouse 2026-12-17 a message with its envelope";
+
+/// For how long a repetition is taken for one, at most: clients repeat within minutes. Whoever sends the same later means it.
+const MEMORY: u64 = 6 * 3_600_000;
+
+/// The same number for the same message from the same sender to the same recipients, for some hours: a client that has not
+/// heard the 250 sends it again, whole. `None` if the message does not say which one it is: without Message-ID and Date two that look
+/// alike may both be meant, as those of a machine that reports the same trouble each time.
+pub fn identity(
+    sender: &str,
+    mut recipients: Vec<String>,
+    message: &[u8],
+    now: Timestamp,
+) -> Option<u128> {
+    let header = Header::of(message);
+    if ["Message-ID", "Date"].iter().any(|name| header.all(name).next().is_none()) {
+        return None;
+    }
+    recipients.sort_unstable();
+    let mut hasher = blake3::Hasher::new_derive_key(CONTEXT);
+    hasher.update(&(now.0 / MEMORY).to_le_bytes());
+    let envelope = std::iter::once(sender).chain(recipients.iter().map(String::as_str));
+    for part in envelope.map(str::as_bytes).chain([message]) {
+        hasher.update(&(part.len() as u64).to_le_bytes()).update(part);
+    }
+    hasher.finalize().as_bytes().first_chunk().map(|first| u128::from_le_bytes(*first))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_is_the_same_if_all_that_the_client_sends_is() {
+        const MESSAGE: &str = "Date: now\r\nMessage-ID: <1@x>\r\n\r\ntext";
+        let at = |sender: &str, to: &[&str], message: &str, now: u64| {
+            let to = to.iter().map(ToString::to_string).collect();
+            identity(sender, to, message.as_bytes(), Timestamp(now))
+        };
+        let id = |sender: &str, to: &[&str], message: &str| at(sender, to, message, MEMORY);
+        let first = id("a@x", &["b@x", "c@x"], MESSAGE);
+        assert!(first.is_some());
+        assert_eq!(first, id("a@x", &["c@x", "b@x"], MESSAGE));
+        assert_eq!(first, at("a@x", &["b@x", "c@x"], MESSAGE, MEMORY + 60_000));
+        for other in [
+            at("a@x", &["b@x", "c@x"], MESSAGE, 2 * MEMORY),
+            id("", &["b@x", "c@x"], MESSAGE),
+            id("a@x", &["b@x"], MESSAGE),
+            id("a@xb@x", &["c@x"], MESSAGE),
+            id("a@x", &["b@x", "c@x"], &MESSAGE.replace("now", "later")),
+            id("a@x", &["b@x", "c@x"], &MESSAGE.replace("text", "texts")),
+        ] {
+            assert!(other.is_some() && other != first);
+        }
+        for field in ["Date", "Message-ID"] {
+            assert_eq!(id("a@x", &["b@x"], &MESSAGE.replace(field, "Other")), None);
+        }
+    }
+}

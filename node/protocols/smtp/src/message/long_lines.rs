@@ -1,0 +1,277 @@
+//! Lines beyond 998 bytes (RFC 5322 §2.1.1), which other servers refuse. What a user submits is written anew where it has them: long
+//! fields are folded, and parts with such lines become quoted-printable. Signed text stays as it is.
+
+use std::ops::Range;
+
+use posthouse_mime::{Fields, Part, Structure};
+
+/// Longest line in bytes without its end.
+const MAX_LINE: usize = 998;
+/// Longest line that is written (RFC 2045 §6.7, §6.8).
+const ENCODED_LINE: usize = 76;
+
+/// What stands instead of some bytes of a message.
+type Edit = (Range<usize>, Vec<u8>);
+
+/// The message without long lines, as far as that is possible. Takes time: not for the async runtime.
+pub fn shorten(message: Vec<u8>) -> Vec<u8> {
+    let structure = Structure::parse(&message);
+    let mut writer = Writer { message: &message, edits: Vec::new(), parts: 0 };
+    writer.part(&structure.root, true);
+    if writer.parts >= Structure::MAX_PARTS {
+        // the last one may be several
+        return message;
+    }
+    let mut out = Vec::with_capacity(message.len() + message.len() / 8);
+    let mut at = 0;
+    for (range, bytes) in &writer.edits {
+        out.extend_from_slice(message.get(at..range.start).unwrap_or_default());
+        out.extend_from_slice(bytes);
+        at = range.end;
+    }
+    out.extend_from_slice(message.get(at..).unwrap_or_default());
+    out
+}
+
+/// Whether a line is too long.
+pub fn has_long_line(bytes: &[u8]) -> bool {
+    let mut start = 0;
+    let is_long = |end: usize| {
+        let length = end - std::mem::replace(&mut start, end + 1);
+        length > MAX_LINE + 1
+    };
+    memchr::memchr_iter(b'\n', bytes).chain([bytes.len() + 1]).any(is_long)
+}
+
+struct Writer<'a> {
+    message: &'a [u8],
+    edits: Vec<Edit>,
+    parts: usize,
+}
+
+impl Writer<'_> {
+    fn part(&mut self, part: &Part, is_message: bool) {
+        self.parts += 1;
+        let (start, body, end) = (part.header as usize, part.body as usize, part.end as usize);
+        let bytes = |range| self.message.get(range).unwrap_or_default();
+        let (header, text) = (bytes(start..body), bytes(body..end));
+        let is_signed = Fields::of(header).any(|field| field.is("DKIM-Signature"));
+        if is_signed || (part.kind == "multipart" && part.subtype == "signed") {
+            return;
+        }
+        let is_leaf = part.children.is_empty() && part.message.is_none();
+        let encoded = match part.encoding.as_str() {
+            _ if !is_leaf || !has_long_line(text) || is_composite(header) => None,
+            "base64" => Some((base64(text), false)),
+            "quoted-printable" => Some((soft_breaks(text), false)),
+            "7bit" | "8bit" | "binary" => Some((quoted_printable(text), true)),
+            _ => None,
+        };
+        let renamed = encoded.as_ref().is_some_and(|(_, is_new)| *is_new);
+        if renamed || has_long_line(header) {
+            let charset = renamed.then(|| charset(text));
+            self.edits.push((start..body, fields(header, charset, is_message)));
+        }
+        if let Some((text, _)) = encoded {
+            self.edits.push((body..end, text));
+        }
+        for child in &part.children {
+            self.part(child, false);
+        }
+        if let Some(message) = &part.message {
+            self.part(&message.root, true);
+        }
+    }
+}
+
+/// Whether the header speaks of parts, even if none were found: such text must not be encoded (RFC 2045 §6.4).
+fn is_composite(header: &[u8]) -> bool {
+    let is_one = |value: &[u8]| {
+        let value = value.trim_ascii_start().to_ascii_lowercase();
+        value.starts_with(b"multipart") || value.starts_with(b"message")
+    };
+    Fields::of(header).any(|field| field.is("Content-Type") && is_one(field.value))
+}
+
+fn charset(text: &[u8]) -> &'static str {
+    match std::str::from_utf8(text) {
+        Ok(text) if text.is_ascii() => "us-ascii",
+        Ok(_) => "utf-8",
+        Err(_) => "windows-1252",
+    }
+}
+
+/// The header with its long lines folded. With the charset of a text that becomes quoted-printable, it says so.
+fn fields(header: &[u8], charset: Option<&str>, is_message: bool) -> Vec<u8> {
+    let has = |name: &str| Fields::of(header).any(|field| field.is(name));
+    let mut out = Vec::with_capacity(header.len() + 256);
+    for line in Fields::of(header).lines() {
+        let raw = match line {
+            Ok(field) if charset.is_some() && field.is("Content-Transfer-Encoding") => continue,
+            Ok(field) => field.raw,
+            Err(line) => line,
+        };
+        raw.split_inclusive(|byte| *byte == b'\n').for_each(|line| fold(line, &mut out));
+    }
+    if let Some(charset) = charset {
+        if is_message && !has("MIME-Version") {
+            out.extend_from_slice(b"MIME-Version: 1.0\r\n");
+        }
+        if !has("Content-Type") {
+            out.extend_from_slice(
+                format!("Content-Type: text/plain; charset={charset}\r\n").as_bytes(),
+            );
+        }
+        out.extend_from_slice(b"Content-Transfer-Encoding: quoted-printable\r\n");
+    }
+    out.extend_from_slice(b"\r\n");
+    out
+}
+
+/// A line of a header in pieces, cut before white space or behind a comma. Where there is neither it stays long.
+fn fold(mut line: &[u8], out: &mut Vec<u8>) {
+    while line.len() > MAX_LINE + 2 {
+        let window = line.get(..MAX_LINE - 10).unwrap_or(line);
+        let text =
+            |at: &usize| window.get(..*at).is_some_and(|start| !start.trim_ascii().is_empty());
+        let gap = window.iter().rposition(|byte| matches!(byte, b' ' | b'\t')).filter(text);
+        let comma = || window.iter().rposition(|byte| *byte == b',').map(|at| at + 1);
+        let Some((piece, rest)) = gap.or_else(comma).and_then(|at| line.split_at_checked(at))
+        else {
+            break;
+        };
+        out.extend_from_slice(piece);
+        out.extend_from_slice(if gap.is_some() { b"\r\n" } else { b"\r\n " });
+        line = rest;
+    }
+    out.extend_from_slice(line);
+}
+
+/// RFC 2045 §6.7.
+fn quoted_printable(text: &[u8]) -> Vec<u8> {
+    let digit = |value: u8| if value < 10 { b'0' + value } else { b'A' + value - 10 };
+    let mut out = Vec::with_capacity(text.len() + text.len() / 8);
+    for line in text.split_inclusive(|byte| *byte == b'\n') {
+        let (line, end) = match line {
+            [line @ .., b'\r', b'\n'] => (line, &b"\r\n"[..]),
+            line => (line, &b""[..]),
+        };
+        let mut length = 0;
+        for (at, byte) in line.iter().enumerate() {
+            let is_last = at + 1 == line.len();
+            let plain = matches!(byte, b'!'..=b'<' | b'>'..=b'~')
+                || (matches!(byte, b' ' | b'\t') && !is_last);
+            let size = if plain { 1 } else { 3 };
+            if length + size >= ENCODED_LINE {
+                out.extend_from_slice(b"=\r\n");
+                length = 0;
+            }
+            length += size;
+            if plain {
+                out.push(*byte);
+            } else {
+                out.extend([b'=', digit(byte >> 4), digit(byte & 15)]);
+            }
+        }
+        out.extend_from_slice(end);
+    }
+    out
+}
+
+/// Quoted-printable text that somebody wrote without soft line breaks.
+fn soft_breaks(text: &[u8]) -> Vec<u8> {
+    let mut out = Vec::with_capacity(text.len() + text.len() / 16);
+    for mut line in text.split_inclusive(|byte| *byte == b'\n') {
+        while line.len() > MAX_LINE + 2 {
+            // not within `=3D`
+            let at = match line.get(..ENCODED_LINE - 1) {
+                Some([.., b'=']) => ENCODED_LINE - 2,
+                Some([.., b'=', _]) => ENCODED_LINE - 3,
+                _ => ENCODED_LINE - 1,
+            };
+            let Some((piece, rest)) = line.split_at_checked(at) else { break };
+            out.extend_from_slice(piece);
+            out.extend_from_slice(b"=\r\n");
+            line = rest;
+        }
+        out.extend_from_slice(line);
+    }
+    out
+}
+
+/// Base64 in lines.
+fn base64(text: &[u8]) -> Vec<u8> {
+    let letters: Vec<u8> =
+        text.iter().copied().filter(|byte| !byte.is_ascii_whitespace()).collect();
+    let mut out = Vec::with_capacity(letters.len() + letters.len() / 32);
+    for line in letters.chunks(ENCODED_LINE) {
+        out.extend_from_slice(line);
+        out.extend_from_slice(b"\r\n");
+    }
+    if !text.ends_with(b"\n") {
+        out.truncate(out.len().saturating_sub(2));
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use mail_parser::{MessageParser, MimeHeaders};
+
+    use super::*;
+
+    fn longest(message: &[u8]) -> usize {
+        message.split(|byte| *byte == b'\n').map(<[u8]>::len).max().unwrap()
+    }
+
+    #[test]
+    fn only_what_is_too_long_is_written_anew() {
+        let long = format!("Grüße = {} \r\nshort\r\n", "wort ".repeat(400));
+        let picture = "QUJD".repeat(1000);
+        let message = format!(
+            "To: {}\r\nSubject: x\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\nas it is \r\n--b\r\n\
+             Content-Type: text/html; charset=utf-8\r\nContent-Transfer-Encoding: 8bit\r\n\r\n{long}\r\n--b\r\n\
+             Content-Type: image/png\r\nContent-Transfer-Encoding: base64\r\n\r\n{picture}\r\n--b--\r\n",
+            "somebody@example.test,".repeat(100)
+        );
+        let short = shorten(message.clone().into_bytes());
+        assert!(longest(&short) <= MAX_LINE + 1, "{}", String::from_utf8_lossy(&short));
+        let (before, after) = (
+            MessageParser::default().parse(&message).unwrap(),
+            MessageParser::default().parse(&short).unwrap(),
+        );
+        assert_eq!(before.parts.len(), after.parts.len());
+        for (before, after) in before.parts.iter().zip(&after.parts).skip(1) {
+            assert_eq!(before.contents(), after.contents());
+            assert_eq!(before.content_type(), after.content_type());
+        }
+        assert_eq!(before.to(), after.to());
+        assert!(String::from_utf8_lossy(&short).contains("\r\n\r\nas it is \r\n--b\r\n"));
+    }
+
+    #[test]
+    fn a_plain_message_says_what_it_has_become() {
+        let text = format!("{}ä\r\n", "x".repeat(2000));
+        let short = shorten(format!("Subject: x\r\n\r\n{text}").into_bytes());
+        let parsed = MessageParser::default().parse(&short).unwrap();
+        assert_eq!(parsed.body_text(0).unwrap(), text);
+        assert!(String::from_utf8_lossy(&short).starts_with(
+            "Subject: x\r\nMIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n"
+        ));
+    }
+
+    #[test]
+    fn what_is_signed_or_short_stays_as_it_is() {
+        let long = "x".repeat(2000);
+        for message in [
+            format!("DKIM-Signature: x\r\n\r\n{long}\r\n"),
+            format!(
+                "Content-Type: multipart/signed; boundary=b\r\n\r\n--b\r\n\r\n{long}\r\n--b\r\n\r\nx\r\n--b--\r\n"
+            ),
+            format!("Content-Type: multipart/mixed\r\n\r\n--b\r\n\r\n{long}\r\n"),
+            format!("Subject: x\r\n\r\n{}\r\n", "x".repeat(998)),
+        ] {
+            assert_eq!(shorten(message.clone().into_bytes()), message.as_bytes());
+        }
+    }
+}

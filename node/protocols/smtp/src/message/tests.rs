@@ -1,0 +1,251 @@
+use std::collections::BTreeSet;
+
+use posthouse_cluster::Timestamp;
+use posthouse_mime::{Header, mailbox_list};
+use rand::{Rng, SeedableRng, rngs::StdRng};
+
+use super::*;
+use crate::codec::{Address, Refused, Reply, has_bare_line_ending};
+
+const AT: Timestamp = Timestamp(1_795_514_400_000);
+
+#[test]
+fn submitted_messages_are_completed_or_refused() {
+    let added = "Date: Tue, 24 Nov 2026 10:00:00 +0000\r\nMessage-ID: <id@h.test>\r\n";
+    let dated = "Date: x\r\nMessage-ID: <m>\r\n";
+    for (message, expected) in [
+        ("From: a@x.test\r\n\r\nhi\r\n", format!("{added}From: a@x.test\r\n\r\nhi\r\n")),
+        ("Subject: s\r\n\r\n", format!("From: <s@x.test>\r\n{added}Subject: s\r\n\r\n")),
+        ("\r\nhi\r\n", format!("From: <s@x.test>\r\n{added}\r\nhi\r\n")),
+        (
+            "From: a@x.test\r\nBCC: b@x.test,\r\n c@x.test\r\nReturn-Path: <z@x.test>\r\nTo: d@x.test\r\n\r\n",
+            format!("{added}From: a@x.test\r\nTo: d@x.test\r\n\r\n"),
+        ),
+        (
+            "From: a@x.test\r\nDate: x\r\nMessage-Id: <m>\r\n\r\n",
+            "From: a@x.test\r\nDate: x\r\nMessage-Id: <m>\r\n\r\n".into(),
+        ),
+        // no header, no blank line
+        ("Tank is empty\r\n", format!("From: <s@x.test>\r\n{added}\r\nTank is empty\r\n")),
+        ("From: a@x.test\r\nhi\r\n\r\n", format!("{added}From: a@x.test\r\n\r\nhi\r\n\r\n")),
+        // what was meant
+        (
+            "From: Berg, Anna <a@x.test>\r\nSender:\r\nTo: b@x.test; C, D <c@y.test>\r\nCc:\r\n\r\nhi\r\n",
+            format!(
+                "{added}From: \"Berg, Anna\" <a@x.test>\r\nTo: b@x.test, \"C, D\" <c@y.test>\r\n\r\nhi\r\n"
+            ),
+        ),
+        ("From: anna\r\n\r\n", format!("{added}From: anna <s@x.test>\r\n\r\n")),
+        (
+            "From a@x.test Mon Nov  2 10:00:00 2026\r\nFrom: a@x.test\r\nSubject: a long\r\nstory\r\nTo: root\r\n\r\n",
+            format!("{added}From: a@x.test\r\nSubject: a long\r\n story\r\nTo: root\r\n\r\n"),
+        ),
+        (
+            "From: a@x.test\r\nSubject: We move\r\nFrom Monday on\r\nTo: b@x.test\r\n\r\n",
+            format!(
+                "{added}From: a@x.test\r\nSubject: We move\r\n From Monday on\r\nTo: b@x.test\r\n\r\n"
+            ),
+        ),
+        (
+            "From: a@x.test\r\nContent-Type: a/b;\r\nboundary=c\r\nTo: friends: b@x.test;\r\n\r\n",
+            format!(
+                "{added}From: a@x.test\r\nContent-Type: a/b;\r\n boundary=c\r\nTo: friends: b@x.test;\r\n\r\n"
+            ),
+        ),
+        // somebody else's message, sent again; what is signed stays as it is
+        (
+            "Resent-From: a@x.test\r\nFrom: K, O <k@y.test>\r\nDate: x\r\nMessage-ID: <m>\r\n\r\n",
+            format!("Resent-From: a@x.test\r\nFrom: K, O <k@y.test>\r\n{dated}\r\n"),
+        ),
+        (
+            "DKIM-Signature: x\r\nFrom: a@x.test\r\nDate: x\r\nMessage-ID: <m>\r\nTo: b@x.test;\r\n\r\n",
+            format!("DKIM-Signature: x\r\nFrom: a@x.test\r\n{dated}To: b@x.test;\r\n\r\n"),
+        ),
+    ] {
+        let done = complete(message.as_bytes(), Some("s@x.test"), "h.test", "id", AT).unwrap();
+        assert_eq!(String::from_utf8(done.message).unwrap(), expected, "{message:?}");
+    }
+    for (message, reply, text) in [
+        ("From: a@x.test\r\nFROM: b@x.test\r\n\r\n", Reply::DoubleField, "From"),
+        ("From: a@x.test\r\nDate: 1\r\nDate: 2\r\n\r\n", Reply::DoubleField, "Date"),
+        (
+            "From: a@x.test b@x.test\r\n\r\n",
+            Reply::BadHeader,
+            "From is \"a@x.test b@x.test\"; write it as Name <name@example.net>",
+        ),
+        (
+            "From: a@x.test\r\nSender: a@b@c\r\n\r\n",
+            Reply::BadHeader,
+            "Sender is \"a@b@c\"; write it as Name <name@example.net>",
+        ),
+        (
+            "From: a@x.test\r\n<b@x.test>\r\nTo: c@x.test\r\n\r\n",
+            Reply::BadHeader,
+            "the line \"<b@x.test>\" is no field; begin it with a space if it belongs to the one before, or put an empty line before the text",
+        ),
+    ] {
+        let refusal =
+            complete(message.as_bytes(), Some("s@x.test"), "h.test", "id", AT).unwrap_err();
+        assert_eq!(
+            (refusal.reply, refusal.word.as_deref().unwrap_or_default()),
+            (reply, text),
+            "{message:?}"
+        );
+    }
+    let nobody = complete(b"\r\nhi\r\n", None, "h.test", "id", AT).unwrap_err();
+    let word = "From is missing; write it as From: Name <name@example.net>";
+    assert_eq!(nobody, Refused::new(Reply::BadHeader, word));
+    let message = b"From: a@x.test\r\nSender: b@x.test\r\n\r\n";
+    let claimed = complete(message, None, "h.test", "id", AT).unwrap().claimed;
+    assert_eq!(claimed, ["a@x.test", "b@x.test"]);
+    let endless = "A: 1\r\n".repeat(MAX_HEADER / 6 + 2) + "\r\n";
+    assert_eq!(
+        complete(endless.as_bytes(), None, "h.test", "id", AT).unwrap_err().reply,
+        Reply::HeaderTooLarge
+    );
+}
+
+#[test]
+fn trace_fields_go_in_front_and_return_path_comes_off_again() {
+    let trace = Trace {
+        helo: "client.test".into(),
+        address: Some("2001:db8::1".parse().unwrap()),
+        host: "h.test".into(),
+        with: "ESMTPS",
+        tls: Some("TLS1.3 X".into()),
+        id: "7".into(),
+        recipient: Some("b@h.test".into()),
+        at: AT,
+    };
+    let message = with_trace("a@x.test", None, &trace, b"A: 1\r\n\r\n");
+    let expected = "Received: from client.test ([IPv6:2001:db8::1])\r\n\tby h.test (Posthouse) with ESMTPS (TLS1.3 X)\r\n\tid 7\r\n\tfor <b@h.test>;\r\n\tTue, 24 Nov 2026 10:00:00 +0000\r\nA: 1\r\n\r\n";
+    assert_eq!(message, format!("Return-Path: <a@x.test>\r\n{expected}").into_bytes());
+    assert_eq!(strip_last_hop(&message), expected.as_bytes());
+    assert_eq!(strip_last_hop(b"A: 1\r\n"), b"A: 1\r\n");
+    assert_eq!(Header::of(&message).hops(), 1);
+
+    let told = with_trace("a@x.test", Some("b@h.test"), &trace, b"A: 1\r\n\r\n");
+    let start = "Return-Path: <a@x.test>\r\nDelivered-To: b@h.test\r\nReceived: ";
+    assert!(told.starts_with(start.as_bytes()));
+    assert_eq!(strip_last_hop(&told), expected.as_bytes());
+    assert_eq!(with_delivered_to(&told, Some("b@h.test")), None);
+    assert_eq!(with_delivered_to(&told, None), Some(message.clone()));
+    assert_eq!(with_delivered_to(&message, Some("b@h.test")), Some(told));
+    assert_eq!(with_delivered_to(&message, None), None);
+    // what somebody else said stays
+    let others = b"Delivered-To: c@x.test\r\n\r\n";
+    assert_eq!(strip_last_hop(others), others);
+    assert_eq!(with_delivered_to(others, None), None);
+
+    for (message, stored) in [
+        ("Tank is empty\r\n", "\r\nTank is empty\r\n"),
+        ("Subject: x\r\nTank is empty\r\n", "Subject: x\r\n\r\nTank is empty\r\n"),
+        (
+            "From a@x.test Mon Nov  2 10:00:00 2026\r\nTo: a@x.test\r\n\r\nhi\r\n",
+            "To: a@x.test\r\n\r\nhi\r\n",
+        ),
+        ("To: a@x.test\r\n", "To: a@x.test\r\n"),
+    ] {
+        let message = with_trace("a@x.test", None, &trace, message.as_bytes());
+        assert!(
+            String::from_utf8(message).unwrap().ends_with(&format!("10:00:00 +0000\r\n{stored}")),
+            "{stored:?}"
+        );
+    }
+}
+
+fn report(address: &str, diagnostic: &str, original: &[u8], return_full: bool) -> Vec<u8> {
+    build_report(&ReportSpec {
+        host: "h.test",
+        to: "a@x.test",
+        envelope_id: Some("env"),
+        arrival: AT,
+        give_up: AT,
+        at: AT,
+        id: "42",
+        return_full,
+        original,
+        recipients: &[Reported {
+            address: address.into(),
+            original: Some("rfc822;o@y.test".into()),
+            action: ReportAction::Failed,
+            status: "5.1.1".into(),
+            remote: Some("mx.y.test".into()),
+            diagnostic: diagnostic.into(),
+        }],
+    })
+}
+
+#[test]
+fn reports_are_well_formed_whatever_the_next_hop_said() {
+    let original = b"Return-Path: <a@x.test>\r\nSubject: s\r\n\r\nsecret body\r\n";
+    for diagnostic in ["550 no", "550 \r\n\r\n--=_4--\r\nFrom: x", "550 \x1b[31m\0ü"] {
+        let bytes = report("b@y.test", diagnostic, original, false);
+        assert!(!has_bare_line_ending(&bytes) && !bytes.contains(&0) && !bytes.contains(&0x1b));
+        let parsed = mail_parser::MessageParser::default().parse(&bytes).unwrap();
+        assert_eq!(parsed.parts.len(), 4, "{}", String::from_utf8_lossy(&bytes));
+        let text = String::from_utf8_lossy(&bytes);
+        for part in [
+            "Reporting-MTA: dns; h.test\r\nOriginal-Envelope-Id: env\r\n",
+            "Original-Recipient: rfc822;o@y.test\r\nFinal-Recipient: rfc822; b@y.test\r\nAction: failed\r\nStatus: 5.1.1\r\n",
+            "Content-Type: text/rfc822-headers\r\n",
+            "\r\n\r\nSubject: s\r\n",
+        ] {
+            assert!(text.contains(part), "{part:?} in {text}");
+        }
+        assert!(!text.contains("secret") && text.matches("\r\n--=_42--\r\n").count() == 1);
+    }
+    let long = report("b@y.test", &"あ".repeat(1000), original, false);
+    assert!(long.split(|byte| *byte == b'\n').all(|line| line.len() <= 999));
+    let text = String::from_utf8(report("jürgen@y.test", "550 no", original, true)).unwrap();
+    assert!(text.contains("Content-Type: message/global-delivery-status\r\n"));
+    assert!(text.contains("Final-Recipient: utf-8; jürgen@y.test\r\n"));
+    assert!(text.contains("Content-Type: message/rfc822\r\n") && text.contains("secret body"));
+}
+
+#[test]
+fn mutated_headers_never_break_the_parsers() {
+    let mut random = StdRng::seed_from_u64(5322);
+    let seeds = [
+        "From: \"Example, Anna\" <a@x.test> (c), b@y.test\r\nBcc: c@x.test\r\n\r\nhi\r\n",
+        "From: a@x.test\r\nSender: b@x.test\r\nDate: x\r\n folded\r\n\r\n",
+        "From: Berg, Anna <a@x.test>\r\nTo: b@x.test; c@x.test\r\n\r\n",
+    ];
+    for round in 0..20_000 {
+        let mut bytes = seeds[round % seeds.len()].as_bytes().to_vec();
+        for _ in 0..random.random_range(1..5) {
+            let at = random.random_range(0..bytes.len());
+            let choices = [b'\r', b'\n', b':', b'"', b'\\', b'<', b'>', b'(', b' ', 0, 0xc3];
+            match random.random_range(0..3) {
+                0 => bytes[at] = choices[random.random_range(0..choices.len())],
+                1 => drop(bytes.remove(at)),
+                _ => bytes.insert(at, random.random()),
+            }
+        }
+        if let Ok(done) = complete(&bytes, Some("s@x.test"), "h.test", "id", AT) {
+            let header = Header::of(&done.message);
+            assert_eq!(header.all("From").count(), 1);
+            assert_eq!(header.all("Bcc").count(), 0);
+            // what goes out claims what was checked, also for who reads strictly
+            let claims = |name: &'static str| {
+                let values =
+                    header.all(name).map(|field| mailbox_list(&header.text(&field)).unwrap());
+                let parsed = |text: String| Address::parse(&text).unwrap().address.to_string();
+                values.flatten().map(parsed).collect::<Vec<_>>()
+            };
+            if header.all("Resent-From").next().is_none() {
+                let found: BTreeSet<String> = claims("From")
+                    .into_iter()
+                    .chain(claims("Sender"))
+                    .map(|a| a.to_lowercase())
+                    .collect();
+                let claimed: BTreeSet<String> =
+                    done.claimed.iter().map(|a| a.to_lowercase()).collect();
+                assert!(
+                    claimed.is_subset(&found) && found.len() <= claimed.len() + 1,
+                    "{found:?} {claimed:?}"
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,565 @@
+//! What administrators and users decide about mail, what is attached to it, and what scanners and lists say.
+
+use std::{
+    process::{Child, Command, Stdio},
+    time::Duration,
+};
+
+use posthouse_directory::{Change, Domain, DomainId, NetworkGroup, fresh_id, key};
+use posthouse_filter::rules::{
+    Condition, Decision, How, MailRule, SenderList, Stored, sending, set_mail_rules,
+    set_sender_list,
+};
+use posthouse_smtp::{
+    Timeouts,
+    history::{Search, What},
+};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpListener,
+};
+use uuid::Uuid;
+
+use crate::support;
+use crate::support::{NextHop, Site, next_hop::POLITE};
+
+const TO: &[&str] = &["anna@example.test"];
+
+/// As a server that is trusted passes it on: the hop before counts.
+fn mail(more: &str) -> String {
+    format!(
+        "Received: from mx.good.test (mx.good.test [192.0.2.1]) by relay.test with ESMTP\r\nFrom: a@good.test\r\n\
+         Date: Thu, 24 Dec 2026 10:00:00 +0000\r\nMessage-ID: <{}@x>\r\n{more}",
+        more.len()
+    )
+}
+
+async fn site() -> Site {
+    let site = Site::new().await;
+    site.set(key::SMTP_TRUSTED_NETWORKS, "\"127.0.0.1\"").await;
+    site.dns.text("good.test", "v=spf1 ip4:192.0.2.1 -all");
+    site.dns.text("_dmarc.good.test", "v=DMARC1; p=reject");
+    site
+}
+
+async fn send(site: &Site, to: &[&str], message: &str) -> String {
+    site.transfer().await.mail("a@good.test", to, message).await
+}
+
+/// What is said about a recipient.
+async fn ask(site: &Site, to: &str) -> String {
+    let mut client = site.transfer().await;
+    client.expect("EHLO x.test", 250).await;
+    client.expect("MAIL FROM:<a@good.test>", 250).await;
+    client.command(&format!("RCPT TO:<{to}>")).await
+}
+
+async fn counts(site: &Site) -> (usize, usize) {
+    (site.inbox("anna").await.len(), site.folder("anna", "Junk").await.len())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_word_of_people_is_obeyed() {
+    let site = site().await;
+    let list = |allow: &[&str], block: &[&str]| {
+        let own = |list: &[&str]| list.iter().map(|one| (*one).to_owned()).collect();
+        SenderList { allow: own(allow), block: own(block) }
+    };
+    site.change(set_sender_list(Uuid::nil(), &list(&[], &["good.test"]))).await;
+    let reply = send(&site, TO, &mail("Subject: 1\r\n\r\nx\r\n")).await;
+    assert!(reply.starts_with("550 5.7.1 mail of this sender is not wanted"), "{reply}");
+    site.change(set_sender_list(Uuid::nil(), &SenderList::default())).await;
+
+    let anna = site.mailbox("anna").0;
+    site.change(set_sender_list(anna, &list(&[], &["a@good.test"]))).await;
+    assert!(send(&site, TO, &mail("Subject: 2\r\n\r\nx\r\n")).await.starts_with("250"));
+    assert_eq!(counts(&site).await, (0, 1), "only anna does not want it");
+    site.change(set_sender_list(anna, &SenderList::default())).await;
+
+    let condition = Condition { field: "subject".into(), how: How::Contains, text: "offer".into() };
+    let rule = |decision| MailRule {
+        name: "offers".into(),
+        conditions: vec![condition.clone()],
+        decision,
+        ..MailRule::default()
+    };
+    for (decision, code, found) in [
+        (Decision::Junk, "250", (0, 2)),
+        (Decision::Refuse, "550", (0, 2)),
+        (Decision::Take, "250", (1, 2)),
+    ] {
+        site.change(set_mail_rules(&[rule(decision)])).await;
+        let reply =
+            send(&site, TO, &mail(&format!("Subject: Offer {decision:?}\r\n\r\nx\r\n"))).await;
+        assert!(reply.starts_with(code), "{reply}");
+        assert_eq!(counts(&site).await, found, "{decision:?}");
+    }
+}
+
+fn with_file(name: &str) -> String {
+    format!(
+        "Subject: file\r\nMIME-Version: 1.0\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\nhello\r\n--b\r\n\
+         Content-Type: application/octet-stream\r\nContent-Disposition: attachment; filename=\"{name}\"\r\n\r\ntext\r\n--b--\r\n"
+    )
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn attachments_are_treated_by_what_they_are() {
+    let site = site().await;
+    for (name, code, found) in [
+        ("notes.txt", "250", (1, 0)),
+        ("table.xlsm", "250", (1, 1)),
+        ("invoice.pdf.exe", "550 5.7.1 attachments of this kind", (1, 1)),
+    ] {
+        let reply = send(&site, TO, &mail(&with_file(name))).await;
+        assert!(reply.starts_with(code), "{name}: {reply}");
+        assert_eq!(counts(&site).await, found, "{name}");
+    }
+    let empty_parts = format!("{}hello", "\r\n--b\r\n\r\n".repeat(2_100));
+    let hidden = with_file("setup.exe").replace("hello", &empty_parts);
+    assert!(send(&site, TO, &mail(&hidden)).await.starts_with("250"));
+    assert_eq!(counts(&site).await, (1, 2), "a message that was not checked goes into Junk");
+    for single_part in [
+        "Content-Type: text/plain; name=setup.exe\r\n\r\nx\r\n".to_owned(),
+        format!("Content-Type: text/plain\r\n{}", with_file("setup.exe")),
+    ] {
+        let reply = send(&site, TO, &mail(&single_part)).await;
+        assert!(reply.starts_with("550"), "{single_part}: {reply}");
+    }
+    let own = format!("From: ben@example.test\r\n{}", with_file("setup.exe"));
+    let reply = site.signed_on("ben").await.mail("ben@example.test", TO, &own).await;
+    assert!(reply.starts_with("550") && reply.contains("setup.exe"), "{reply}");
+    site.set(key::FILES_EXEMPT, "\"team@example.test\"").await;
+    let reply = send(&site, TO, &mail(&with_file("other.exe"))).await;
+    assert!(reply.starts_with("250"), "anna is in the team: {reply}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn lists_count_while_they_work_and_traps_catch_who_falls_into_them() {
+    let site = site().await;
+    site.set(key::FILTER_ADDRESS_LISTS, "\"bl.test, dead.test\"").await;
+    for name in [
+        "2.0.0.127.bl.test",
+        "1.2.0.192.bl.test",
+        "2.0.0.127.dead.test",
+        "1.0.0.127.dead.test",
+        "1.2.0.192.dead.test",
+    ] {
+        site.dns.host(name, "127.0.0.2");
+    }
+    assert!(send(&site, TO, &mail("Subject: x\r\n\r\nx\r\n")).await.starts_with("250"));
+    let found = &site.inbox("anna").await[0];
+    assert!(found.contains("listed 3.0") && !found.contains("listed-twice"), "{found}");
+
+    site.set(key::FILTER_TRAPS, "\"old.sales@example.test\"").await;
+    let reply = send(
+        &site,
+        &["Old.Sales@example.test", "anna@example.test"],
+        &mail("Subject: y\r\n\r\nx\r\n"),
+    )
+    .await;
+    assert!(reply.starts_with("550"), "{reply}");
+    assert_eq!(counts(&site).await, (1, 0));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_scanner_refuses_viruses_and_holds_mail_while_it_is_away() {
+    let site = site().await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    site.set(key::FILTER_SCANNERS, &format!("\"clamd://{address}\"")).await;
+    let scanner = tokio::spawn(async move {
+        while let Ok((mut socket, _)) = listener.accept().await {
+            let mut seen = Vec::new();
+            while !seen.ends_with(&[0; 4]) {
+                let mut buffer = [0; 4096];
+                let count = socket.read(&mut buffer).await.unwrap();
+                seen.extend_from_slice(&buffer[..count]);
+            }
+            let is_ill = String::from_utf8_lossy(&seen).contains("ill");
+            let answer: &[u8] = if is_ill { b"stream: Test.Ill FOUND\0" } else { b"stream: OK\0" };
+            socket.write_all(answer).await.unwrap();
+        }
+    });
+    assert!(send(&site, TO, &mail("Subject: a\r\n\r\nx\r\n")).await.starts_with("250"));
+    let reply = send(&site, TO, &mail("Subject: ill\r\n\r\nx\r\n")).await;
+    assert!(reply.starts_with("550") && reply.contains("Test.Ill"), "{reply}");
+    scanner.abort();
+    let _ = scanner.await;
+    let reply = send(&site, TO, &mail("Subject: later\r\n\r\nx\r\n")).await;
+    assert!(reply.starts_with("451 4.7.1"), "{reply}");
+    assert_eq!(counts(&site).await, (1, 0));
+    let events = site.wait_for_event("a@good.test", |one| one.subject == "later").await;
+    assert_eq!((events[0].what, events[0].cause.as_str()), (What::Postponed, "unchecked"));
+    let counted: Vec<_> =
+        site.history.counts(0).into_iter().map(|one| (one.what, one.messages)).collect();
+    let want = ["accepted", "postponed", "postponed:unchecked", "refused", "refused:virus"];
+    assert_eq!(counted, want.map(|what| (what.to_owned(), 1)));
+    assert_eq!(site.context.filter_problems().len(), 1);
+    site.set(key::FILTER_SCANNERS, "\"\"").await;
+    assert_eq!(site.context.filter_problems(), [""; 0], "there is no scanner to miss");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn who_may_send_to_outside_and_how_much() {
+    let site = site().await;
+    site.dns.domain("far.test", "127.0.0.5");
+    let hop = NextHop::start("127.0.0.5", site.remote_port, POLITE).await;
+    let text = "From: scanner@example.test\r\nSubject: x\r\n\r\nscan\r\n";
+    assert!(ask(&site, "pal@far.test").await.starts_with("550"));
+    site.set(key::SMTP_TRUSTED_NETWORKS, "\"\"").await;
+    site.set(key::SMTP_SENDING_NETWORKS, "\"127.0.0.0/8\"").await;
+    let reply = site.transfer().await.mail("scanner@example.test", &["pal@far.test"], text).await;
+    assert!(reply.starts_with("250"), "{reply}");
+    let arrived = hop.wait(1).await.remove(0);
+    assert!(arrived.ends_with("scan\r\n") && !arrived.contains("X-Posthouse"), "{arrived}");
+
+    site.set(key::OUTSIDE_HOURLY, "3").await;
+    // all within one hour of the clock
+    site.pass(Duration::from_secs(3600 - site.learning().env.clock.now().seconds() % 3600));
+    let mut client = site.signed_on("ben").await;
+    for (to, code) in [
+        (&["a@far.test", "b@far.test"][..], "250"),
+        (&["c@far.test", "d@far.test"], "451 4.7.1"),
+        (&["c@far.test"], "250"),
+        (&["d@far.test"], "451"),
+        (&["anna@example.test"], "250"),
+    ] {
+        let reply = client.mail_again("ben@example.test", to, "Subject: y\r\n\r\nx\r\n").await;
+        assert!(reply.starts_with(code), "{to:?}: {reply}");
+    }
+    let told = site.wait_for_inbox("anna", 2).await;
+    assert!(told.iter().any(|text| text.contains("may be stolen")), "{told:?}");
+    assert!(site.wait_for_inbox("ben", 1).await[0].contains("may be stolen"));
+
+    // what his rules pass on is counted by itself, and beyond the limit stays with him
+    let ben = posthouse_directory::AccountId(site.mailbox("ben").0);
+    let script = |to| Stored {
+        name: "x".into(),
+        text: format!("redirect \"{to}@far.test\";"),
+        active: true,
+    };
+    for (to, may) in [("f", ""), ("g", ""), ("h", ""), ("e", "may not ")] {
+        site.change(script(to).put(ben.0)).await;
+        let text = format!("X-For: {to}\r\n{text}");
+        site.transfer().await.mail("scanner@example.test", &["ben@example.test"], &text).await;
+        let says = format!("mailbox {may}pass it on to {to}@far.test");
+        site.wait_for_event("ben@example.test", |one| one.text.contains(&says)).await;
+    }
+    let kept = site.wait_for_inbox("ben", 3).await;
+    assert!(kept.iter().any(|text| text.ends_with("scan\r\n")), "{kept:?}");
+    site.change(script("e").remove(ben.0)).await;
+
+    // trying again does not lock
+    for _ in 0..6 {
+        let again = "Subject: y\r\n\r\nx\r\n";
+        let reply = client.mail_again("ben@example.test", &["d@far.test"], again).await;
+        assert!(reply.starts_with("451"), "{reply}");
+    }
+    // three were taken and three refused: the ninth locks
+    for (to, body, code) in [
+        ("d@far.test", 1, "451"),
+        ("d@far.test", 2, "451"),
+        ("d@far.test", 3, "550"),
+        ("anna@example.test", 4, "250"),
+    ] {
+        let message = format!("Subject: y\r\n\r\n{body}\r\n");
+        let reply = client.mail_again("ben@example.test", &[to], &message).await;
+        assert!(reply.starts_with(code), "{to}: {reply}");
+    }
+    assert!(
+        site.wait_for_inbox("ben", 4).await[3].contains("posthouse user unlock ben@example.test")
+    );
+    site.pass(Duration::from_secs(3600));
+    let mut again = async || {
+        client.mail_again("ben@example.test", &["d@far.test"], "Subject: z\r\n\r\nx\r\n").await
+    };
+    assert!(again().await.starts_with("550 5.7.1 your account"), "time does not end it");
+    site.change(sending::set_locked(ben, false, site.learning().env.clock.now())).await;
+    assert!(again().await.starts_with("250"));
+    assert!(!hop.commands().iter().any(|line| line.contains("e@far.test")));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn whoever_asks_where_a_message_is_gets_an_answer() {
+    let site = site().await;
+    site.dns.text("_dmarc.bank.test", "v=DMARC1; p=reject");
+    send(&site, TO, &mail("Subject: =?utf-8?q?Gr=C3=BC=C3=9Fe?=\r\n\r\nx\r\n")).await;
+    let forged =
+        mail("Subject: money\r\n\r\nx\r\n").replace("From: a@good.test", "From: a@bank.test");
+    send(&site, TO, &forged).await;
+    assert!(ask(&site, "nobody@example.test").await.starts_with("550"));
+    let search = Search { text: "anna@example.test".into(), limit: 10, ..Search::default() };
+    let deadline = tokio::time::Instant::now() + support::PATIENCE;
+    let found = loop {
+        let found = site.history.find(&search);
+        if found.len() >= 2 {
+            break found;
+        }
+        assert!(tokio::time::Instant::now() < deadline, "{found:?}");
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    };
+    let [refused, taken] = found.as_slice() else { panic!("{found:?}") };
+    assert_eq!((taken.what, taken.subject.as_str()), (What::Accepted, "Grüße"));
+    assert_eq!(refused.by, "bank.test says that it has not sent this.");
+    let unknown = Search { text: "nobody@example.test".into(), ..search };
+    let unknown = site.wait_for_event(&unknown.text, |one| one.from == "a@good.test").await;
+    assert_eq!(unknown[0].text, "550 no such mailbox");
+
+    let mut client = site.transfer().await;
+    client.expect("EHLO x.test", 250).await;
+    client.expect("MAIL FROM:<big@good.test> SIZE=9999999999", 552).await;
+    site.wait_for_event("big@good.test", |one| one.cause == "size").await;
+    site.signed_on("ben").await.expect("MAIL FROM:<anna@example.test>", 553).await;
+    site.wait_for_event("ben", |one| one.cause == "rights").await;
+
+    // what people have decided for themselves
+    let ben = site.mailbox("ben").0;
+    let list = SenderList { allow: vec![], block: vec!["192.0.2.0/24".into()] };
+    site.change(set_sender_list(ben, &list)).await;
+    send(&site, &["ben@example.test"], &mail("Subject: listed\r\n\r\nx\r\n")).await;
+    let events = site.wait_for_event("ben@example.test", |one| one.subject == "listed").await;
+    let found: Vec<_> = events.iter().map(|one| (one.what, one.junk)).collect();
+    assert_eq!(found, [(What::Accepted, false), (What::Sorted, true)]);
+    site.change(set_sender_list(ben, &SenderList::default())).await;
+    let text = "require [\"fileinto\", \"mailbox\", \"reject\"];
+        if header :is \"subject\" \"a\" { fileinto :create \"Bills\"; }
+        elsif header :is \"subject\" \"bb\" { reject \"no\"; } else { discard; }";
+    site.change(Stored { name: "x".into(), text: text.into(), active: true }.put(ben)).await;
+    for (subject, what, says) in [
+        ("ccc", What::Discarded, "keep no copy"),
+        ("a", What::Sorted, "put it into \"Bills\""),
+        ("bb", What::Sorted, "reject it"),
+    ] {
+        send(&site, &["ben@example.test"], &mail(&format!("Subject: {subject}\r\n\r\nx\r\n")))
+            .await;
+        site.wait_for_event("ben@example.test", |one| one.what == what && one.text.contains(says))
+            .await;
+    }
+    let gone = site.wait_for_event("ben@example.test", |one| one.subject == "ccc").await;
+    assert_eq!(
+        gone.iter().map(|one| one.what).collect::<Vec<_>>(),
+        [What::Accepted, What::Discarded]
+    );
+
+    site.set(key::SESSIONS_PER_ADDRESS, "1").await;
+    let _turned_away = tokio::net::TcpStream::connect(site.transfer).await.unwrap();
+    site.wait_for_event("127.0.0.1", |one| one.text == "421 too many connections").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rules_about_attachments_go_by_kind_direction_and_group() {
+    let site = site().await;
+    let rule = |kind: &str, group: &str, sent, decision| {
+        let is = |field: &str, text: &str| Condition {
+            field: field.into(),
+            how: How::Is,
+            text: text.into(),
+        };
+        let conditions = vec![is("attachment", kind), is("group", group)];
+        MailRule { name: kind.into(), sent, conditions, decision, ..MailRule::default() }
+    };
+    let rules = [
+        rule("macros", "anna@example.test", false, Decision::Rate),
+        rule("page", "team@example.test", false, Decision::Refuse),
+        rule("macros", "ben@example.test", true, Decision::Refuse),
+    ];
+    site.change(set_mail_rules(&rules)).await;
+    let both = &["anna@example.test", "ben@example.test"][..];
+    for (name, to, code, found) in [
+        ("a.xlsm", TO, "250", (1, 0)),
+        ("bb.xlsm", both, "250", (1, 1)),
+        ("a.html", TO, "550", (1, 1)),
+        ("a.exe", TO, "550", (1, 1)),
+    ] {
+        let reply = send(&site, to, &mail(&with_file(name))).await;
+        assert!(reply.starts_with(code), "{name}: {reply}");
+        assert_eq!(counts(&site).await, found, "{name}");
+    }
+    assert!(site.inbox("anna").await[0].contains("attachment-macros 0.0"));
+    for (user, code) in [("ben", "550"), ("anna", "250")] {
+        let from = format!("{user}@example.test");
+        let own = format!("From: {from}\r\n{}", with_file("a.xlsm"));
+        let reply = site.signed_on(user).await.mail(&from, TO, &own).await;
+        assert!(reply.starts_with(code), "{user}: {reply}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_domain_of_the_recipients_has_its_word_and_lists_know_groups_of_networks() {
+    let site = site().await;
+    let (main, branch) = (site.directory.domains()[0].id, DomainId(fresh_id()));
+    let (name, aliases, description) = ("branch.test".into(), vec![], String::new());
+    site.change(Change::PutDomain(Domain {
+        id: branch,
+        name,
+        aliases,
+        primary: false,
+        description,
+    }))
+    .await;
+    let mut chen = (*site.directory.login("ben").unwrap()).clone();
+    (chen.id, chen.domain, chen.name) =
+        (posthouse_directory::AccountId(fresh_id()), branch, "chen".into());
+    site.change(Change::PutAccount(Box::new(chen))).await;
+    let group = NetworkGroup { networks: "192.0.2.0/24".into(), ..NetworkGroup::default() };
+    site.change(NetworkGroup::set("them", Some(&group))).await;
+    let list = SenderList { allow: vec![], block: vec!["@them".into()] };
+    let both = &["anna@example.test", "chen@branch.test"][..];
+
+    site.change(set_sender_list(main.0, &list)).await;
+    assert!(send(&site, both, &mail("Subject: 1\r\n\r\nx\r\n")).await.starts_with("250"));
+    assert_eq!(site.wait_for_inbox("chen@branch.test", 1).await.len(), 1);
+    site.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!(counts(&site).await, (0, 1));
+    site.change(set_sender_list(branch.0, &list)).await;
+    assert!(send(&site, both, &mail("Subject: 22\r\n\r\nx\r\n")).await.starts_with("550"));
+
+    site.change(set_sender_list(main.0, &SenderList::default())).await;
+    let conditions = vec![Condition { field: "client".into(), how: How::Is, text: "@them".into() }];
+    let rule = MailRule {
+        name: "r".into(),
+        conditions,
+        decision: Decision::Refuse,
+        ..MailRule::default()
+    };
+    site.change(set_mail_rules(&[rule])).await;
+    assert!(send(&site, TO, &mail("Subject: 333\r\n\r\nx\r\n")).await.starts_with("550"));
+}
+
+/// ClamAV's daemon with one signature of our own. It is killed when it is dropped.
+struct Clamd(Child);
+
+impl Clamd {
+    const ILL: &str = "the virus of these tests";
+
+    async fn start(socket: &std::path::Path) -> Self {
+        let folder = socket.parent().unwrap();
+        let hex: String = Self::ILL.bytes().map(|byte| format!("{byte:02x}")).collect();
+        std::fs::create_dir_all(folder).unwrap();
+        std::fs::write(folder.join("own.ndb"), format!("Own.Test:0:*:{hex}\n")).unwrap();
+        let (at, socket_at) = (folder.display(), socket.display());
+        let settings = format!(
+            "Foreground yes\nDatabaseDirectory {at}\nTemporaryDirectory {at}\nLocalSocket {socket_at}\n"
+        );
+        std::fs::write(folder.join("clamd.conf"), settings).unwrap();
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/tools/need-mail-checks");
+        let found = Command::new(script).output().unwrap();
+        assert!(found.status.success(), "{}", String::from_utf8_lossy(&found.stderr));
+        let programs = String::from_utf8(found.stdout).unwrap();
+        let mut command = Command::new(format!("{}/clamd", programs.trim()));
+        command.arg("-c").arg(folder.join("clamd.conf")).stdout(Stdio::null());
+        let mut clamd = Self(command.spawn().unwrap());
+        while tokio::net::UnixStream::connect(socket).await.is_err() {
+            assert_eq!(clamd.0.try_wait().unwrap(), None);
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        clamd
+    }
+}
+
+impl Drop for Clamd {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn clamd_refuses_a_virus_whichever_way_it_comes_and_its_death_loses_nothing() {
+    use base64::{Engine, engine::general_purpose::STANDARD};
+    let site = site().await;
+    let socket = site.scratch().join("clamd/socket");
+    let clamd = Clamd::start(&socket).await;
+    site.set(key::FILTER_SCANNERS, &format!("\"clamd:{}\"", socket.display())).await;
+    let encoded = format!(
+        "Content-Transfer-Encoding: base64\r\n\r\n{}\r\n--b--",
+        STANDARD.encode(Clamd::ILL)
+    );
+    let ill = format!(
+        "From: ben@example.test\r\n{}",
+        with_file("a.txt").replace("\r\ntext\r\n--b--", &encoded)
+    );
+    let program = format!("From: ben@example.test\r\n{}", with_file("a.exe"));
+    let reply = send(&site, TO, &mail(&ill)).await;
+    assert!(
+        reply.starts_with("550 5.7.1 a virus scanner") && reply.contains("Own.Test"),
+        "{reply}"
+    );
+    let reply = site.signed_on("ben").await.mail("ben@example.test", TO, &ill).await;
+    assert!(reply.contains("Own.Test"), "{reply}");
+    // from a device, and by a gateway that does not say where it had it from
+    for (trusted, to_program) in [("\"\"", "250"), ("\"127.0.0.1\"", "550 5.7.1 attachments")] {
+        site.set(key::SMTP_TRUSTED_NETWORKS, trusted).await;
+        let reply = send(&site, TO, &ill).await;
+        assert!(reply.starts_with("550") && reply.contains("Own.Test"), "{trusted}: {reply}");
+        let reply = send(&site, &["ben@example.test"], &program).await;
+        assert!(reply.starts_with(to_program), "{trusted}: {reply}");
+    }
+
+    drop(clamd);
+    let clean = mail("Subject: clean\r\n\r\nx\r\n");
+    assert!(send(&site, TO, &clean).await.starts_with("451 4.7.1"));
+    assert_eq!(counts(&site).await, (0, 0));
+    let _clamd = Clamd::start(&socket).await;
+    assert!(send(&site, TO, &clean).await.starts_with("250"));
+    assert_eq!(counts(&site).await, (1, 0));
+    assert_eq!(site.context.filter_problems(), [""; 0]);
+}
+
+/// Answers each connection when so much has come; gives where it is, and what it was told.
+async fn program(
+    end: &'static [u8],
+    answer: &'static str,
+) -> (std::net::SocketAddr, tokio::sync::mpsc::Receiver<String>) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (address, (tell, told)) = (listener.local_addr().unwrap(), tokio::sync::mpsc::channel(9));
+    tokio::spawn(async move {
+        while let Ok((mut socket, _)) = listener.accept().await {
+            let mut seen = Vec::new();
+            while !seen.ends_with(end)
+                && socket.read_buf(&mut seen).await.is_ok_and(|count| count > 0)
+            {}
+            let _ = socket.write_all(answer.as_bytes()).await;
+            let _ = tell.send(String::from_utf8_lossy(&seen).into_owned()).await;
+        }
+    });
+    (address, told)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn spamd_has_a_say_and_sent_mail_that_was_not_scanned_is_marked() {
+    let site = site().await;
+    let answer = "SPAMD/1.1 0 EX_OK\r\nSpam: True ; 7.5 / 5.0\r\n\r\nTHEIR_RULE\r\n";
+    let (spamd, mut told) = program(b"the end\r\n", answer).await;
+    site.set(key::FILTER_RATER, &format!("\"spamd://{spamd}\"")).await;
+    let message = mail("Subject: x\r\n\r\nthe end\r\n");
+    assert!(send(&site, TO, &message).await.starts_with("250"));
+    let asked = format!("SYMBOLS SPAMC/1.5\r\nContent-length: {}\r\n\r\n{message}", message.len());
+    assert_eq!(told.recv().await, Some(asked));
+    assert!(site.folder("anna", "Junk").await[0].contains("your-filter 9.0"));
+
+    let (clamd, _) = program(&[0; 4], "stream: Heuristics.Encrypted.Zip FOUND\0").await;
+    site.set(key::FILTER_SCANNERS, &format!("\"clamd://{clamd}\"")).await;
+    site.signed_on("ben").await.mail("ben@example.test", TO, "Subject: own\r\n\r\nx\r\n").await;
+    assert!(site.inbox("anna").await[0].contains("not-scanned 0.0"));
+    site.wait_for_event("ben@example.test", |one| {
+        one.because.iter().any(|why| why.name == "not-scanned")
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn judging_ends_when_its_time_is_over() {
+    let site = Site::with_timeouts(Timeouts {
+        judging: Duration::from_millis(200),
+        ..Timeouts::default()
+    })
+    .await;
+    site.set(key::SMTP_TRUSTED_NETWORKS, "\"127.0.0.1\"").await;
+    let (mute, _) = program(b"never", "").await;
+    site.set(key::FILTER_RATER, &format!("\"spamd://{mute}\"")).await;
+    let reply = send(&site, TO, &mail("Subject: x\r\n\r\nx\r\n")).await;
+    assert!(reply.starts_with("451 4.7.1 this message could not be checked in time"), "{reply}");
+    assert_eq!(counts(&site).await, (0, 0));
+}

@@ -1,0 +1,37 @@
+//! What people know an item by, so that a point can be searched without its bodies.
+
+use posthouse_mime::{MailEnvelope, Structure, decode_words};
+
+/// Most characters of each.
+const LONGEST: usize = 200;
+
+fn cut(text: &str) -> String {
+    text.trim().chars().take(LONGEST).collect()
+}
+
+/// Sender and subject.
+pub(super) fn of_envelope(envelope: &MailEnvelope) -> (String, String) {
+    let from = envelope.from.iter().find_map(|from| {
+        let address = format!("{}@{}", from.mailbox.as_ref()?, from.host.as_ref()?);
+        Some(match &from.name {
+            Some(name) => format!("{} <{address}>", decode_words(name)),
+            None => address,
+        })
+    });
+    let subject = decode_words(envelope.subject.as_deref().unwrap_or_default());
+    (cut(&from.unwrap_or_default()), cut(&subject))
+}
+
+/// The same by the bytes; of an event or a contact its title.
+pub(crate) fn of_body(body: &[u8]) -> (String, String) {
+    if !body.get(..6).is_some_and(|first| first.eq_ignore_ascii_case(b"BEGIN:")) {
+        return of_envelope(&Structure::parse(body).envelope);
+    }
+    let text = String::from_utf8_lossy(body).replace("\r\n", "\n").replace("\n ", "");
+    let title = text.lines().find_map(|line| {
+        let (name, value) = line.split_once(':')?;
+        let name = name.split(';').next()?.to_ascii_uppercase();
+        matches!(name.as_str(), "SUMMARY" | "FN").then_some(value)
+    });
+    (String::new(), cut(&title.unwrap_or_default().replace("\\,", ",").replace("\\;", ";")))
+}

@@ -1,0 +1,425 @@
+//! A node with a plan, a clock that can be put forward, and a place that fails as it is told.
+#![allow(clippy::unwrap_used, dead_code)] // a test fails by panicking, and none uses everything
+
+use std::{
+    collections::BTreeMap,
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use posthouse_auth::{AuthOptions, Authenticator};
+use posthouse_cluster::{
+    Environment, GroupId, Node, NodeId, NodeOptions, Timestamp,
+    env::{BoxFuture, Clock},
+};
+use posthouse_directory::{
+    Account, AccountId, Actor, Change, Directory, DirectoryOptions, Domain, DomainId, Kind, Origin,
+    State, User, fresh_id,
+};
+use posthouse_remote_storage::{Entry, Fault, Location, Place, async_trait};
+use posthouse_store::{
+    Flags, Folder, MailboxId, Message, NewItem, Quota, Request, Response, Store, StoreOptions,
+    Stores,
+};
+use uuid::Uuid;
+
+use crate::{
+    Job, Parts, PlanInput, PlanView, Plans, RehearsalReport, Repository, RunReport, Runner,
+    file::{Restore, Start},
+};
+
+pub(crate) const PASSPHRASE: &str = "twelve characters";
+pub(crate) const DAY: u64 = 86_400_000;
+
+pub(crate) fn actor() -> Actor {
+    Actor::System("test".into())
+}
+
+/// Opens node `id` with one store on a folder.
+pub(crate) async fn open(folder: &Path, id: u64, store: u64) -> (Node, Parts) {
+    let path = |name: &str| folder.join(name);
+    let env = Environment::real();
+    let options = NodeOptions::alone(NodeId(id), path("log"));
+    let node = Node::open(env.clone(), options).await.unwrap();
+    let options = DirectoryOptions { folder: path("domain"), bootstrap: true };
+    let directory = Directory::open(&node, options).await.unwrap();
+    let (group, folder) = (GroupId(store), path("store"));
+    let options = StoreOptions { group, folder, bootstrap: true, readers: 2 };
+    let stores = Stores::single(Store::open(&node, options).await.unwrap());
+    let options = AuthOptions { folder: path("auth"), host: "mail.example.test".into() };
+    std::fs::create_dir_all(&options.folder).unwrap();
+    let auth = Authenticator::open(directory.clone(), options).await.unwrap();
+    (node, Parts { directory, auth, stores, env, node: id })
+}
+
+/// Makes a node of a backup.
+pub(crate) async fn restored<R: tokio::io::AsyncRead + Unpin + Send>(
+    restore: &mut Restore<R>,
+    folder: &Path,
+) -> (Node, Parts) {
+    let domain = folder.join("domain");
+    std::fs::create_dir_all(&domain).unwrap();
+    let mut file = std::fs::File::create(domain.join(posthouse_directory::COPY)).unwrap();
+    restore.directory(|part| std::io::Write::write_all(&mut file, part)).await.unwrap();
+    let at = Timestamp(1_800_000_000_000);
+    let place = ("new.example.test", "main");
+    let begun = posthouse_directory::begin(&domain, place, &["gone"], 7, at).unwrap();
+    assert_eq!((begun.node, begun.store.0), (2, 2), "numbers that were never used");
+    posthouse_auth::seed_vault(&folder.join("auth"), &restore.start().vault_key).unwrap();
+    let (node, parts) = open(folder, begun.node, begun.store.0).await;
+    let store = parts.stores.store(GroupId(begun.store.0)).unwrap();
+    restore.mailboxes(Some(&store), &|_| {}).await.unwrap();
+    (node, parts)
+}
+
+pub(crate) async fn ask(parts: &Parts, request: Request) -> Response {
+    parts.stores.request(request).await.unwrap()
+}
+
+/// The domain `example.test`, on one node with one store.
+pub(crate) async fn begin_domain(parts: &Parts) {
+    let (name, id) = ("example.test".into(), DomainId(fresh_id()));
+    let domain =
+        Domain { id, name, aliases: Vec::new(), primary: true, description: String::new() };
+    let node = posthouse_directory::NodeInfo {
+        id: 1,
+        host: "mail.example.test".into(),
+        site: "main".into(),
+        level: 12,
+        ..Default::default()
+    };
+    let store = posthouse_directory::StoreInfo {
+        id: posthouse_directory::StoreId(1),
+        home: 1,
+        replicas: vec![1],
+        ..Default::default()
+    };
+    for change in [
+        Change::SetLevel(12),
+        Change::PutDomain(domain),
+        Change::PutNode(node),
+        Change::PutStore(store),
+    ] {
+        parts.directory.change(actor(), change).await.unwrap();
+    }
+}
+
+/// A user with a mailbox.
+pub(crate) async fn user(parts: &Parts, name: &str) -> MailboxId {
+    let account = Account {
+        id: AccountId(fresh_id()),
+        domain: parts.directory.domains()[0].id,
+        name: name.into(),
+        display_name: name.to_uppercase(),
+        addresses: Vec::new(),
+        origin: Origin::Local,
+        state: State::Enabled,
+        published: true,
+        description: String::new(),
+        kind: Kind::User(User::default()),
+        created: Timestamp(0),
+        changed: Timestamp(0),
+    };
+    let mailbox = MailboxId(account.id.0);
+    parts.directory.change(actor(), Change::PutAccount(Box::new(account))).await.unwrap();
+    ask(parts, Request::CreateMailbox { mailbox, quota: Quota::default() }).await;
+    mailbox
+}
+
+/// Messages with these subjects, each with so many bytes of text.
+pub(crate) async fn append_all(
+    parts: &Parts,
+    mailbox: MailboxId,
+    folder: &str,
+    subjects: impl IntoIterator<Item = String>,
+    size: usize,
+) {
+    let item = |subject: String| {
+        let body = format!(
+            "From: Ben <ben@example.net>\r\nSubject: {subject}\r\n\r\n{}",
+            "x".repeat(size)
+        );
+        let flags = Flags { system: Flags::SEEN, keywords: vec!["Blue".into()] };
+        NewItem {
+            message: Message(Bytes::from(body)),
+            flags,
+            received: Timestamp(1_700_000_000_000),
+        }
+    };
+    let messages = subjects.into_iter().map(item).collect();
+    let appended = ask(parts, Request::Append { mailbox, folder: folder.into(), messages }).await;
+    assert!(matches!(appended, Response::Appended { .. }), "{appended:?}");
+}
+
+pub(crate) async fn append(
+    parts: &Parts,
+    mailbox: MailboxId,
+    folder: &str,
+    text: &str,
+    size: usize,
+) {
+    append_all(parts, mailbox, folder, [text.to_owned()], size).await;
+}
+
+pub(crate) async fn folders(parts: &Parts, mailbox: MailboxId) -> Vec<Folder> {
+    match ask(parts, Request::Folders { mailbox }).await {
+        Response::Folders(folders) => folders,
+        other => panic!("{other:?}"),
+    }
+}
+
+pub(crate) fn start(parts: &Parts, at: Timestamp) -> Start {
+    Start {
+        program: "1".into(),
+        domain: "example.test".into(),
+        host: "mail.example.test".into(),
+        site: "main".into(),
+        at,
+        vault_key: parts.auth.vault_key().to_vec(),
+        certificates: Vec::new(),
+    }
+}
+
+/// Called before each write or removal with its path; an error is what the place answers instead.
+pub(crate) type Hook = Box<dyn FnMut(&str, &mut Files) -> Option<Fault> + Send>;
+pub(crate) type Files = BTreeMap<String, Bytes>;
+
+/// What a [`Faulty`] place has and does.
+#[derive(Default)]
+pub(crate) struct Shelf {
+    pub(crate) files: Files,
+    pub(crate) is_away: bool,
+    /// After so many more writes and removals it is away; the last of them is done, but not answered.
+    pub(crate) cut_after: Option<usize>,
+    /// Bytes that it holds at most.
+    pub(crate) room: Option<usize>,
+    pub(crate) hook: Option<Hook>,
+    /// Listings leave out the paths that begin so.
+    pub(crate) unlisted: Option<String>,
+    /// Bytes that were read and written, by the first name of the path.
+    pub(crate) read: BTreeMap<String, usize>,
+    pub(crate) written: BTreeMap<String, usize>,
+}
+
+/// A place in memory.
+#[derive(Default)]
+pub(crate) struct Faulty(pub(crate) Mutex<Shelf>);
+
+fn top(path: &str) -> String {
+    path.split('/').next().unwrap().to_owned()
+}
+
+impl Shelf {
+    pub(crate) fn bytes(&self) -> usize {
+        self.files.values().map(Bytes::len).sum()
+    }
+
+    fn is_there(&self) -> posthouse_remote_storage::Result<()> {
+        if self.is_away { Err(Fault::Away.of("no answer")) } else { Ok(()) }
+    }
+
+    fn change(
+        &mut self,
+        path: &str,
+        content: Option<Bytes>,
+    ) -> posthouse_remote_storage::Result<()> {
+        self.is_there()?;
+        if let Some(fault) = self.hook.as_mut().and_then(|hook| hook(path, &mut self.files)) {
+            return Err(fault.of("as the test says"));
+        }
+        match content {
+            Some(new) if self.room.is_some_and(|room| self.bytes() + new.len() >= room) => {
+                return Err(Fault::Full.of("no room"));
+            }
+            Some(new) => {
+                *self.written.entry(top(path)).or_default() += new.len();
+                self.files.insert(path.to_owned(), new);
+            }
+            None => drop(self.files.remove(path)),
+        }
+        self.is_away = self.cut_after == Some(0);
+        self.cut_after = self.cut_after.and_then(|left| left.checked_sub(1));
+        self.is_there()
+    }
+}
+
+#[async_trait]
+impl Place for Faulty {
+    async fn list(&self, folder: &str) -> posthouse_remote_storage::Result<Vec<Entry>> {
+        let (shelf, prefix) = (self.0.lock(), format!("{folder}/"));
+        shelf.is_there()?;
+        let entry = |(path, content): (&String, &Bytes)| {
+            let is_listed = shelf.unlisted.as_ref().is_none_or(|some| !path.starts_with(some));
+            let rest = path.strip_prefix(&prefix).filter(|_| is_listed)?;
+            let (kind, size) = match rest.contains('/') {
+                true => (posthouse_remote_storage::Kind::Folder, 0),
+                false => (posthouse_remote_storage::Kind::File, content.len() as u64),
+            };
+            Some(Entry { name: top(rest), kind, size, modified: None })
+        };
+        let mut all: Vec<_> = shelf.files.iter().filter_map(entry).collect();
+        all.dedup();
+        if all.is_empty() { Err(Fault::NotFound.of(folder)) } else { Ok(all) }
+    }
+
+    async fn read_range(
+        &self,
+        path: &str,
+        offset: u64,
+        length: u64,
+    ) -> posthouse_remote_storage::Result<Bytes> {
+        let mut shelf = self.0.lock();
+        shelf.is_there()?;
+        let all = shelf.files.get(path).ok_or(Fault::NotFound.of(path))?;
+        let [from, to] = [offset, offset + length].map(|at| all.len().min(at as usize));
+        let some = all.slice(from..to);
+        *shelf.read.entry(top(path)).or_default() += some.len();
+        Ok(some)
+    }
+
+    async fn put(&self, path: &str, content: Bytes) -> posthouse_remote_storage::Result<()> {
+        self.0.lock().change(path, Some(content))
+    }
+
+    async fn remove(&self, path: &str) -> posthouse_remote_storage::Result<()> {
+        self.0.lock().change(path, None)
+    }
+}
+
+/// Shows a time that the test sets, and a millisecond more at each look. Only plans see it.
+struct Calendar(Arc<dyn Clock>, Arc<AtomicU64>, Arc<AtomicBool>);
+
+impl Clock for Calendar {
+    fn now(&self) -> Timestamp {
+        Timestamp(self.1.fetch_add(1, Ordering::Relaxed))
+    }
+
+    fn monotonic(&self) -> Duration {
+        match self.2.load(Ordering::Relaxed) {
+            true => Duration::from_secs(61 * self.now().0),
+            false => self.0.monotonic(),
+        }
+    }
+
+    fn sleep(&self, duration: Duration) -> BoxFuture<()> {
+        self.0.sleep(duration)
+    }
+}
+
+pub(crate) struct World {
+    pub(crate) parts: Parts,
+    pub(crate) plans: Plans,
+    pub(crate) plan: Uuid,
+    pub(crate) runner: Runner,
+    pub(crate) place: Arc<Faulty>,
+    time: Arc<AtomicU64>,
+    /// A minute passes at each look of somebody who waits.
+    pub(crate) hurry: Arc<AtomicBool>,
+    pub(crate) node: Node,
+    pub(crate) folder: tempfile::TempDir,
+}
+
+/// A plan as it is unless something else is said.
+pub(crate) fn input() -> PlanInput {
+    let plan = serde_json::json!({ "name": "nightly", "location": Location::folder("/"), "rehearsal_days": 0 });
+    serde_json::from_value(plan).unwrap()
+}
+
+impl World {
+    /// A domain with a plan; it is noon tomorrow.
+    pub(crate) async fn new() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let (node, parts) = open(folder.path(), 1, 1).await;
+        Self::on(folder, node, parts).await
+    }
+
+    /// The same on a blank node.
+    pub(crate) async fn on(folder: tempfile::TempDir, node: Node, parts: Parts) -> Self {
+        begin_domain(&parts).await;
+        let mut world = Self::of(folder, node, parts, Arc::default());
+        let input = PlanInput { passphrase: Some(PASSPHRASE.to_owned().into()), ..input() };
+        world.plan = world.plans.save(actor(), None, input).await.unwrap().id;
+        world
+    }
+
+    pub(crate) fn of(
+        folder: tempfile::TempDir,
+        node: Node,
+        mut parts: Parts,
+        place: Arc<Faulty>,
+    ) -> Self {
+        let time = Arc::new(AtomicU64::new((parts.env.clock.now().0 / DAY + 1) * DAY + DAY / 2));
+        let hurry = Arc::<AtomicBool>::default();
+        parts.env.clock = Arc::new(Calendar(parts.env.clock.clone(), time.clone(), hurry.clone()));
+        let mut plans = Plans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
+        let (opened, of_start) = (place.clone(), parts.clone());
+        plans.opener = Arc::new(move |_, _| Ok(opened.clone()));
+        plans.zone = jiff::tz::TimeZone::UTC;
+        let starter = Arc::new(move |at| start(&of_start, at));
+        let mut runner =
+            Runner::new(parts.clone(), plans.clone(), folder.path().join("backups"), starter);
+        runner.sizes = (64 << 10, 1 << 20);
+        let plan = plans.list().first().map(|plan| plan.id).unwrap_or_default();
+        Self { parts, plans, plan, runner, place, time, hurry, node, folder }
+    }
+
+    pub(crate) fn pass(&self, milliseconds: u64) {
+        self.time.fetch_add(milliseconds, Ordering::Relaxed);
+    }
+
+    pub(crate) async fn user(&self, name: &str) -> MailboxId {
+        user(&self.parts, name).await
+    }
+
+    pub(crate) async fn append(
+        &self,
+        mailbox: MailboxId,
+        folder: &str,
+        subject: &str,
+        size: usize,
+    ) {
+        append(&self.parts, mailbox, folder, subject, size).await;
+    }
+
+    pub(crate) fn view(&self) -> PlanView {
+        self.plans.view(self.plan).unwrap()
+    }
+
+    pub(crate) fn repository(&self) -> Repository {
+        self.plans.repository(self.plan).unwrap()
+    }
+
+    async fn perform(&self, job: Job) -> PlanView {
+        self.plans.ask(actor(), self.plan, job).await.unwrap();
+        while !self.view().asked.is_empty() {
+            self.runner.look().await;
+            tokio::task::yield_now().await;
+        }
+        self.view()
+    }
+
+    /// A run, however it ends.
+    pub(crate) async fn try_to_back_up(&self) -> RunReport {
+        self.perform(Job::Backup).await.last.unwrap()
+    }
+
+    /// A run that has to be good; the number of its point.
+    pub(crate) async fn back_up(&self) -> u64 {
+        let report = self.try_to_back_up().await;
+        assert!(
+            report.error.is_none() && report.untidy.is_none() && report.missed.is_empty(),
+            "{report:?}"
+        );
+        report.point.unwrap().id
+    }
+
+    pub(crate) async fn rehearse(&self) -> RehearsalReport {
+        self.perform(Job::Rehearsal).await.rehearsal.unwrap()
+    }
+}

@@ -1,0 +1,173 @@
+//! What the fuzzer and the tests with mutated input both try, and what must hold for any input.
+
+use std::io::Cursor;
+
+use futures_util::FutureExt;
+use posthouse_directory::{Learnt, Lesson};
+use posthouse_mime::Header;
+
+use crate::{
+    rating::{self, Known},
+    reports, results,
+    scan::{self, Letter, Place},
+    sender::{Connection, Sender},
+    words,
+};
+
+/// A report on who sends for a domain.
+pub const DMARC: &str = "<?xml version=\"1.0\"?><feedback><report_metadata><org_name>big.test</org_name><email>a@big.test</email>\
+<report_id>7</report_id><date_range><begin>1000</begin><end>2000</end></date_range></report_metadata>\
+<policy_published><domain>us.test</domain><p>none</p></policy_published>\
+<record><row><source_ip>192.0.2.1</source_ip><count>5</count><policy_evaluated><disposition>none</disposition><dkim>pass</dkim><spf>fail</spf></policy_evaluated></row>\
+<identifiers><header_from>us.test</header_from></identifiers><auth_results></auth_results></record>\
+<record><row><source_ip>198.51.100.9</source_ip><count>3</count><policy_evaluated><disposition>none</disposition><dkim>fail</dkim><spf>fail</spf></policy_evaluated></row>\
+<identifiers><header_from>us.test</header_from></identifiers><auth_results></auth_results></record></feedback>";
+
+/// A report on encrypted connections.
+pub const TLS: &str = "{\"organization-name\":\"big.test\",\"date-range\":{\"start-datetime\":\"2026-12-23T00:00:00Z\",\"end-datetime\":\"2026-12-23T23:59:59Z\"},\
+\"contact-info\":\"a@big.test\",\"report-id\":\"8\",\"policies\":[{\"policy\":{\"policy-type\":\"sts\",\"policy-string\":[],\"policy-domain\":\"us.test\",\"mx-host\":[\"mail.us.test\"]},\
+\"summary\":{\"total-successful-session-count\":9,\"total-failure-session-count\":1},\"failure-details\":[{\"result-type\":\"certificate-expired\",\"receiving-mx-hostname\":\"mail.us.test\",\"failed-session-count\":1}]}]}";
+
+/// Messages to begin with.
+pub fn messages() -> Vec<Vec<u8>> {
+    let report = |kind: &str, name: &str, text: &str| {
+        format!(
+            "Content-Type: {kind}\r\nContent-Disposition: attachment; filename={name}\r\n\r\n{text}\r\n"
+        )
+    };
+    let html = "From: \"a@y.test\" <a@x.test>, b@z.test\r\nReply-To: c@w.test\r\nSubject: =?utf-8?q?GR=C3=9CSSE?= 会議\r\n\
+        Authentication-Results: (x) us.test 1;\r\n spf=pass\r\nX-Posthouse-Rating: junk, 9\r\n\
+        Content-Type: multipart/alternative; boundary=b\r\n\r\n--b\r\n\r\nsee http://192.0.2.1/ü\r\n--b\r\nContent-Type: text/html\r\n\r\n\
+        <a href=\"https://u@x.test:1/\">www.y.test</a><p style=\"display:none\">İß&auml;</p><img src=x>\r\n--b--\r\n";
+    [
+        html.to_owned(),
+        report("application/xml", "a.xml", DMARC),
+        report("application/tlsrpt+json", "a.json", TLS),
+    ]
+    .map(String::into_bytes)
+    .to_vec()
+}
+
+/// Any message of a stranger: as it is rated, cut into words, freed of forged fields, and read as a report.
+pub fn message(data: &[u8]) {
+    let client = [192, 0, 2, 1].into();
+    let connection = Connection { client, helo: "mx.x.test", host: "us.test", sender: "a@x.test" };
+    let reasons = rating::rate(data, &connection, &Sender::unknown(), &Known::default());
+    let mut names: Vec<_> = reasons.iter().map(|reason| &reason.name).collect();
+    names.sort();
+    names.dedup();
+    assert_eq!(names.len(), reasons.len(), "a rule counts once");
+    assert!(rating::linked(data, 3).len() <= 3);
+
+    let words = words::words(data, &[7; 32]);
+    assert!(words.len() <= Lesson::MAX_WORDS);
+    assert!(words.iter().all(|word| (*word as usize) < Learnt::PLACES));
+
+    let is_ours = |host: &str| host == "us.test";
+    let kept = results::without_forged(data, is_ours);
+    let kept = kept.as_deref().unwrap_or(data);
+    assert!(kept.len() <= data.len());
+    assert_eq!(results::without_forged(kept, is_ours), None, "taking one out makes no other");
+    assert!(Header::of(kept).all(results::PROVEN).next().is_none());
+
+    assert!(reports::read(data).is_none_or(|report| report.rows.len() <= reports::MAX_ROWS));
+}
+
+/// Answers to begin with, one of each kind of program.
+pub const ANSWERS: &[&[u8]] = &[
+    b"stream: Test.Ill FOUND\0",
+    b"ICAP/1.0 200 OK\r\nEncapsulated: req-hdr=0, res-hdr=9\r\n\r\nGET / x\r\n\r\nHTTP/1.1 200 OK\r\n\r\n4\r\nA: b\r\n5;x\r\n\r\n\r\nc\r\n0\r\n\r\n",
+    b"ICAP/1.0 200 OK\r\nX-Infection-Found: Type=0; Threat=Test.Ill;\r\n\r\n",
+    b"\0\0\0\x0dO\0\0\0\x06\0\0\0\0\0\0\x02\x6f\0\0\0\x01p\0\0\0\x01c\0\0\0\x08y550 no\0",
+    b"SPAMD/1.1 0 EX_OK\r\nSpam: True ; 7.5 / 5.0\r\n\r\nA,B\r\n",
+    b"HTTP/1.1 200 OK\r\n\r\n{\"score\":7.5,\"required_score\":15,\"symbols\":{\"A\":{\"score\":7.5}}}",
+];
+
+/// Whatever a scanner or a filter answers before it hangs up. Returns how many kinds of them could have meant it.
+pub fn answer(data: &[u8]) -> usize {
+    let (client, message) = ([192, 0, 2, 1].into(), b"A: b\r\n\r\nc");
+    let letter = Letter { client, helo: "x", sender: "", recipients: &[], message };
+    let places = Place::list("clamd://x, icap://x/y, milter://x, rspamd://x, spamd://x");
+    let is_understood = |place: &Place| {
+        let pipe = Box::new(tokio::io::join(Cursor::new(data.to_vec()), tokio::io::sink()));
+        let asked = async {
+            if place.kind.is_scanner() {
+                return scan::ask(place, pipe, &letter).await.is_ok();
+            }
+            let rated = scan::ask_rater(place, pipe, &letter).await;
+            rated
+                .inspect(|rated| assert!(rated.points.abs() <= 1_000 && rated.rules.len() <= 5))
+                .is_ok()
+        };
+        let understood = asked.now_or_never();
+        assert!(understood.is_some(), "nobody waits for who has hung up");
+        understood == Some(true)
+    };
+    places.unwrap_or_default().into_iter().filter(is_understood).count()
+}
+
+/// So many changed forms of an input, the same ones each time.
+pub fn mutated(seed: &[u8], count: u32) -> impl Iterator<Item = Vec<u8>> {
+    const PIECES: &[&str] = &[
+        "\r\n",
+        "\r\n\r\n",
+        "\n ",
+        "\0",
+        "ü",
+        "İ",
+        "<",
+        ">",
+        "\"",
+        "(",
+        "[",
+        "=",
+        ":",
+        "-",
+        "18446744073709551615",
+        "1e999",
+    ];
+    (0..count).map(move |round| {
+        let mut random = blake3::Hasher::new().update(&round.to_le_bytes()).finalize_xof();
+        let mut below = |limit: usize| {
+            let mut bytes = [0; 4];
+            random.fill(&mut bytes);
+            u32::from_le_bytes(bytes) as usize % limit.max(1)
+        };
+        let mut data = seed.to_vec();
+        for _ in 0..=below(4) {
+            let from = below(data.len());
+            let to = (from + below(8)).min(data.len());
+            let piece = match below(4) {
+                0 => Vec::new(),
+                1 => vec![below(256) as u8],
+                2 => seed.iter().skip(below(seed.len())).take(below(40)).copied().collect(),
+                _ => PIECES
+                    .get(below(PIECES.len()))
+                    .map_or(Vec::new(), |one| one.as_bytes().to_vec()),
+            };
+            data.splice(from..to, piece);
+        }
+        data
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn mutated_messages_are_judged_within_their_limits() {
+        let seeds = messages();
+        assert_eq!(seeds.iter().filter_map(|seed| reports::read(seed)).count(), 2);
+        seeds.iter().flat_map(|seed| mutated(seed, 1_500)).for_each(|data| message(&data));
+    }
+
+    #[test]
+    fn mutated_answers_of_scanners_and_filters_are_understood_or_not_but_end() {
+        for seed in ANSWERS {
+            assert!(answer(seed) > 0, "{}", seed.escape_ascii());
+            let understood = mutated(seed, 1_500).filter(|data| answer(data) > 0).count();
+            assert!((1..1_500).contains(&understood), "{understood} of {}", seed.escape_ascii());
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! What was found out about the sender, written into the message (RFC 8601), and what strangers may not write there.
+
+use std::fmt::Write;
+
+use posthouse_mime::{Field, Header};
+
+use crate::sender::{Connection, Outcome, Sender};
+
+/// Fields that only this program writes begin so.
+const OWN: &str = "X-Posthouse-";
+pub(crate) const RESULTS: &str = "Authentication-Results";
+/// The domain that a message is proven to come from, for lists of senders of single users.
+pub const PROVEN: &str = "X-Posthouse-Proven";
+/// The address that it was judged by, for the same lists.
+pub const CLIENT: &str = "X-Posthouse-Client";
+/// Ids of domains for whose users it is spam, where it is none for all recipients.
+pub const JUNK_IN: &str = "X-Posthouse-Junk-In";
+
+/// The field with its line end. `connection.host` is who says so.
+pub fn field(connection: &Connection<'_>, sender: &Sender) -> String {
+    let mut text = format!("{RESULTS}: {}", value(connection.host));
+    let mut add = |method: &str, outcome: Outcome, properties: &[(&str, &str)]| {
+        let _ = write!(text, ";\r\n\t{method}={}", outcome.word());
+        for (name, property) in properties.iter().filter(|(_, property)| !property.is_empty()) {
+            let _ = write!(text, " {name}={}", value(property));
+        }
+    };
+    let spf = match sender.spf.by_helo {
+        true => ("smtp.helo", sender.spf.domain.as_str()),
+        false => ("smtp.mailfrom", connection.sender),
+    };
+    add("spf", sender.spf.outcome, &[spf]);
+    for signature in &sender.signatures {
+        let by = [("header.d", &*signature.domain), ("header.s", &*signature.selector)];
+        add("dkim", signature.outcome, &by);
+    }
+    if sender.signatures.is_empty() {
+        add("dkim", Outcome::None, &[]);
+    }
+    add("dmarc", sender.dmarc.outcome, &[("header.from", &sender.dmarc.domain)]);
+    text.push_str("\r\n");
+    if let Some(domain) = sender.proven() {
+        let _ = write!(text, "{PROVEN}: {}\r\n", value(domain));
+    }
+    text
+}
+
+/// The message without fields that only this program reads. `None`: it has none.
+pub fn without_own(message: &[u8]) -> Option<Vec<u8>> {
+    without(message, is_own)
+}
+
+fn is_own(field: &Field<'_>) -> bool {
+    field.name.get(..OWN.len()).is_some_and(|start| start.eq_ignore_ascii_case(OWN))
+}
+
+/// The message without fields that claim to be of ours: `is_ours` says which hosts are. `None`: it has none.
+pub fn without_forged(message: &[u8], is_ours: impl Fn(&str) -> bool) -> Option<Vec<u8>> {
+    let header = Header::of(message);
+    let forged = |field: &Field<'_>| {
+        is_own(field)
+            || field.is(RESULTS) && author(&header.text(field)).is_none_or(|host| is_ours(&host))
+    };
+    without(message, forged)
+}
+
+fn without(message: &[u8], forged: impl Fn(&Field<'_>) -> bool) -> Option<Vec<u8>> {
+    let header = Header::of(message);
+    if !header.fields().any(|field| forged(&field)) {
+        return None;
+    }
+    let mut kept = Vec::with_capacity(message.len());
+    for line in header.lines() {
+        match line {
+            Ok(field) if forged(&field) => {}
+            Ok(field) => kept.extend_from_slice(field.raw),
+            Err(line) => kept.extend_from_slice(line),
+        }
+    }
+    let fields: usize =
+        header.lines().map(|line| line.map_or_else(<[u8]>::len, |f| f.raw.len())).sum();
+    kept.extend_from_slice(message.get(fields..).unwrap_or_default());
+    Some(kept)
+}
+
+/// Whose results they are: what stands before the first `;`, without a version and comments. `None`: nobody can tell.
+fn author(results: &str) -> Option<String> {
+    let (mut depth, mut host) = (0_usize, String::new());
+    for c in results.chars() {
+        match c {
+            '(' => depth += 1,
+            ')' => depth = depth.checked_sub(1)?,
+            _ if depth > 0 => {}
+            ';' => break,
+            ' ' | '\t' if !host.is_empty() => break,
+            ' ' | '\t' | '"' => {}
+            c => host.push(c.to_ascii_lowercase()),
+        }
+    }
+    (!host.is_empty()).then_some(host)
+}
+
+/// As a token, or in quotes; of an address with a strange local part only the domain. Bytes that are not ASCII are no part of it.
+fn value(text: &str) -> String {
+    let plain = |text: &str| {
+        let allowed = |c: char| c.is_ascii_alphanumeric() || "!#$%&'*+-.^_`{|}~".contains(c);
+        !text.is_empty() && text.chars().all(allowed)
+    };
+    match text.rsplit_once('@') {
+        None if plain(text) => text.to_owned(),
+        Some((local, domain)) if plain(local) && plain(domain) => text.to_owned(),
+        Some((_, domain)) if plain(domain) => domain.to_owned(),
+        _ => {
+            let safe = text.chars().filter(|c| c.is_ascii_graphic() && !matches!(c, '"' | '\\'));
+            format!("\"{}\"", safe.take(255).collect::<String>())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sender::{Dmarc, Policy, Signature, Spf};
+
+    #[test]
+    fn the_field_holds_nothing_but_what_was_found() {
+        let sender = |domain: &str| Sender {
+            spf: Spf { outcome: Outcome::SoftFail, domain: "x.test".into(), by_helo: false },
+            signatures: vec![Signature {
+                outcome: Outcome::Pass,
+                domain: domain.into(),
+                selector: "s1".into(),
+            }],
+            dmarc: Dmarc {
+                outcome: Outcome::Fail,
+                domain: "y.test".into(),
+                policy: Policy::Reject,
+            },
+        };
+        let connection = |sender| Connection {
+            client: [192, 0, 2, 1].into(),
+            helo: "mx.x.test",
+            host: "mail.example.test",
+            sender,
+        };
+        assert_eq!(
+            field(&connection("a@x.test"), &sender("x.test")),
+            "Authentication-Results: mail.example.test;\r\n\tspf=softfail smtp.mailfrom=a@x.test;\r\n\t\
+             dkim=pass header.d=x.test header.s=s1;\r\n\tdmarc=fail header.from=y.test\r\n"
+        );
+        for (given, shown) in [
+            ("\"a; dmarc=pass\"@x.test", "smtp.mailfrom=x.test;"),
+            ("a@x.test;\r\n\tdmarc=pass", "smtp.mailfrom=\"a@x.test;dmarc=pass\";"),
+            ("müller@x.test", "smtp.mailfrom=x.test;"),
+        ] {
+            let text = field(&connection(given), &sender("x.test"));
+            assert!(text.contains(shown), "{text}");
+            assert_eq!(text.matches("\r\n\tdmarc=").count(), 1);
+        }
+    }
+
+    #[test]
+    fn only_what_claims_to_be_ours_is_taken_out() {
+        let ours = |host: &str| host == "mail.example.test";
+        for (field, stays) in [
+            ("Authentication-Results: mail.example.test; dmarc=pass", false),
+            ("AUTHENTICATION-RESULTS:\r\n (x) Mail.Example.Test 1;\r\n spf=pass", false),
+            ("Authentication-Results: \"mail.example.test\"; spf=pass", false),
+            ("Authentication-Results: ; spf=pass", false),
+            ("Authentication-Results: mx.other.test; spf=pass", true),
+            ("X-Posthouse-Rating: good", false),
+            ("x-posthouse-anything: good", false),
+            ("X-Post: good", true),
+        ] {
+            let message =
+                format!("From: a@b\r\n{field}\r\nSubject: x\r\n\r\nX-Posthouse-Rating: text\r\n");
+            let kept = without_forged(message.as_bytes(), ours);
+            let kept =
+                kept.map_or_else(|| message.clone(), |kept| String::from_utf8(kept).unwrap());
+            let want = match stays {
+                true => message.clone(),
+                false => message.replacen(&format!("{field}\r\n"), "", 1),
+            };
+            assert_eq!(kept, want, "{field}");
+        }
+        for message in ["", "\r\n", "no header at all", "From: a@b", "\r\n\r\nX-Posthouse-A: b"] {
+            assert_eq!(without_forged(message.as_bytes(), ours), None);
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Progress and report of a run, while it is under way.
+
+use parking_lot::Mutex;
+use posthouse_import::{Entry, Folder, Problem};
+
+use crate::{Amount, FolderLine, Progress, Remark, Report};
+
+const MAX_REMARKS: usize = 5000;
+/// Most letters of a name or a reason.
+const MAX_TEXT: usize = 500;
+
+#[derive(Default)]
+pub(crate) struct Tally {
+    pub progress: Mutex<Progress>,
+    pub report: Mutex<Report>,
+    /// That fetching all would take, by the samples of a rehearsal.
+    pub seconds: Mutex<f64>,
+}
+
+fn shown(text: &str) -> String {
+    text.chars().take(MAX_TEXT).map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect()
+}
+
+/// A folder as people there know it.
+pub(crate) fn called(folder: &Folder) -> String {
+    shown(&folder.path.join("/"))
+}
+
+/// What people can find an entry by, of which nothing was read.
+pub(crate) fn described(folder: &Folder, entry: &Entry) -> String {
+    let at = entry.received.and_then(|at| u64::try_from(at).ok());
+    let at = at.map(|at| format!(", of {}", posthouse_mime::date_time(at))).unwrap_or_default();
+    let kind = if folder.role.is_mail() { "message" } else { "entry" };
+    format!("{kind} {}{at}, {} bytes", entry.key, entry.size)
+}
+
+impl Amount {
+    pub(crate) fn of<'a>(folder: &Folder, entries: impl IntoIterator<Item = &'a Entry>) -> Self {
+        let add =
+            |(count, bytes): (u64, u64), it: &Entry| (count + 1, bytes.saturating_add(it.size));
+        let (count, bytes) = entries.into_iter().fold((0, 0), add);
+        match folder.role.is_mail() {
+            true => Self { messages: count, bytes, objects: 0 },
+            false => Self { objects: count, ..Self::default() },
+        }
+    }
+
+    /// Adds to it.
+    pub fn add(&mut self, more: Self) {
+        self.messages += more.messages;
+        self.bytes = self.bytes.saturating_add(more.bytes);
+        self.objects += more.objects;
+    }
+}
+
+impl Tally {
+    pub(crate) fn found(&self, folder: &Folder, here: &str, found: Amount, new: Amount) {
+        let mut progress = self.progress.lock();
+        progress.folders += 1;
+        progress.found.add(found);
+        progress.new.add(new);
+        let line = FolderLine { there: called(folder), here: here.to_owned(), found, new };
+        self.report.lock().folders.push(line);
+    }
+
+    pub(crate) fn done(&self, folder: &Folder, entries: &[Entry]) {
+        self.progress.lock().done.add(Amount::of(folder, entries));
+    }
+
+    pub(crate) fn followed(&self, count: usize) {
+        self.progress.lock().followed += count as u64;
+    }
+
+    /// Something did not come.
+    pub(crate) fn missing(&self, folder: &str, what: &str, why: &str) {
+        self.progress.lock().problems += 1;
+        self.add(folder, what, why, true);
+    }
+
+    pub(crate) fn problems(&self, folder: &str, problems: &[Problem]) {
+        problems.iter().for_each(|problem| self.missing(folder, &problem.what, &problem.why));
+    }
+
+    /// Something is not as it was there.
+    pub(crate) fn remark(&self, folder: &str, what: &str, why: &str) {
+        self.add(folder, what, why, false);
+    }
+
+    fn add(&self, folder: &str, what: &str, why: &str, is_missing: bool) {
+        let mut report = self.report.lock();
+        if report.remarks.len() == MAX_REMARKS {
+            report.more += 1;
+            return;
+        }
+        let [folder, what, why] = [folder, what, why].map(shown);
+        report.remarks.push(Remark { folder, what, why, is_missing });
+    }
+}
