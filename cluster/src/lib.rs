@@ -29,7 +29,7 @@ pub const LEVEL: u32 = 12;
 extern crate self as posthouse_cluster;
 
 #[cfg(test)]
-#[path = "../tests/it/common/mod.rs"]
+#[path = "../tests/it/common.rs"]
 mod common;
 
 pub mod authority;

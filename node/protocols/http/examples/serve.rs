@@ -3,11 +3,14 @@
 
 #![allow(clippy::unwrap_used)] // a tool for developers
 
-#[path = "../tests/it/support/mod.rs"]
-mod support;
+#[path = "../tests/it"]
+mod it {
+    pub(crate) mod support;
+}
 
 use std::{net::Ipv4Addr, sync::Arc};
 
+use it::support;
 use posthouse_auth::{Gate, ServerTls};
 use posthouse_directory::Rights;
 use posthouse_http::{ConnectionLimits, ServeOptions, serve};
